@@ -22,14 +22,14 @@ from quorate.adapters.kernel.packet_filter import AddressGuard
 from quorate.adapters.process import kernel
 from quorate.runtime.own_programs import python_module_argv
 from quorate.wire.host_channel import (
-    Command,
     Offline,
     Online,
     Open,
     Prepare,
-    Report,
     ReportedState,
-    State,
+    ResourceHostCommand,
+    ResourceHostReport,
+    StateReport,
     encode,
     report_decoder,
 )
@@ -46,9 +46,9 @@ class Service:
         while self._socket.connect_ex(str(path)):
             time.sleep(0.002)
         self._decoder = report_decoder()
-        self._pending: list[Report] = []
+        self._pending: list[ResourceHostReport] = []
 
-    def send(self, *commands: Command) -> None:
+    def send(self, *commands: ResourceHostCommand) -> None:
         """Send commands to the host."""
         self._socket.sendall(b"".join(encode(command) for command in commands))
 
@@ -57,9 +57,9 @@ class Service:
         while True:
             while self._pending:
                 report = self._pending.pop(0)
-                if isinstance(report, State) and report.state is state:
+                if isinstance(report, StateReport) and report.state is state:
                     return
-                if isinstance(report, State) and report.state is ReportedState.FAILED:
+                if isinstance(report, StateReport) and report.state is ReportedState.FAILED:
                     raise SystemExit(report.detail)
             data = self._socket.recv(65536)
             if not data:

@@ -28,7 +28,7 @@ from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
 from quorate.model.resources.properties import PropertyValue
 from quorate.runtime.own_programs import python_module_argv
-from quorate.wire.host_channel import Online, Open, ReportedState, State, encode, report_decoder
+from quorate.wire.host_channel import Online, Open, ReportedState, StateReport, encode, report_decoder
 
 LAB = "programs"
 NODES = 3
@@ -174,7 +174,7 @@ def start_programs(service: socket.socket) -> None:
     service.settimeout(TIMEOUT_S)
     while len(online) < MONITORED:
         for told in decoder.feed(service.recv(1 << 16)):
-            if isinstance(told, State) and told.state is ReportedState.ONLINE:
+            if isinstance(told, StateReport) and told.state is ReportedState.ONLINE:
                 online.add(told.resource_id)
 
 

@@ -19,7 +19,7 @@ from quorate.adapters.file_trees import TreeModifiedError, TreeTooLarge, read_tr
 from quorate.model.backup.checkpoint import FileEntry, FileTree
 from quorate.model.base import CorruptData, replace
 from quorate.ports.secret_keys import DecryptionError
-from quorate.wire.file_tree import MAX_OBJECTS, MAX_SIZE_BYTES, TooManyFiles, pack_tree, unpack_tree
+from quorate.wire.file_tree import MAX_JSON_OBJECTS, MAX_TREE_BYTES, TooManyFiles, pack_tree, unpack_tree
 
 MIB = 1 << 20
 
@@ -184,13 +184,13 @@ def test_user_who_swaps_a_directory_for_a_symlink_cannot_read_or_change_files_of
 
 def test_tree_that_is_too_large_or_has_too_many_files_is_neither_saved_nor_restored() -> None:
     with pytest.raises(CorruptData, match="larger than"):
-        unpack_tree(zlib.compress(b" " * (MAX_SIZE_BYTES + 1)), "it")
-    many = b'{"entries":[' + b'{"path":"a","kind":"file"},' * MAX_OBJECTS
+        unpack_tree(zlib.compress(b" " * (MAX_TREE_BYTES + 1)), "it")
+    many = b'{"entries":[' + b'{"path":"a","kind":"file"},' * MAX_JSON_OBJECTS
     with pytest.raises(CorruptData, match="too many files"):
         unpack_tree(zlib.compress(many), "it")
     file = FileEntry(path="a", kind="file")
     with pytest.raises(TooManyFiles):
-        pack_tree(FileTree(entries=(file,) * MAX_OBJECTS))
+        pack_tree(FileTree(entries=(file,) * MAX_JSON_OBJECTS))
 
 
 def test_sealed_data_opens_only_with_its_own_key_and_purpose() -> None:

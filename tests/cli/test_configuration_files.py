@@ -12,7 +12,7 @@ from in_memory.command_line import CommandLine
 
 from quorate.model import keys
 from quorate.model.cluster.topology import NetworkSpec
-from quorate.wire.configuration_file import read_file
+from quorate.wire.configuration_file import parse_configuration_file
 
 WEB = """
 managed_by: web-team
@@ -216,7 +216,7 @@ def test_a_wrong_mark_hides_no_other_problem_and_another_problem_hides_no_mark(f
     ],
 )
 def test_every_tab_at_the_beginning_of_a_line_is_reported_in_plain_words(text: str, places: list[str]) -> None:
-    problems = read_file(text).problems
+    problems = parse_configuration_file(text).problems
     assert [(one.code, one.where) for one in problems] == [("file_has_tab", place) for place in places]
 
 

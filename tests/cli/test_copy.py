@@ -19,7 +19,7 @@ from quorate.model.records import KeyValue, StorePosition, StoreSnapshot
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, ResourceSpec
 from quorate.model.security.secret import Secret
 from quorate.node.config.paths import FilePaths
-from quorate.wire.backup_archive import entry_lines, read_archive, write_archive
+from quorate.wire.backup_archive import read_archive, serialize_entries, write_archive
 
 CLUSTER = ClusterSpec(name="alpha", id="c1")
 
@@ -84,6 +84,6 @@ def test_show_copy_fails_if_the_copy_is_missing_or_damaged(tmp_path: Path) -> No
 def test_show_copy_refuses_a_copy_with_an_invalid_time(tmp_path: Path) -> None:
     backup = read_archive(write(tmp_path).read_bytes(), "it")
     for at in ("soon", "2026-01-01"):
-        changed = write_archive(replace(backup.manifest, at=at), entry_lines(backup.entries))
+        changed = write_archive(replace(backup.manifest, at=at), serialize_entries(backup.entries))
         (tmp_path / "changed").write_bytes(changed)
         assert "the time of the snapshot is not valid" in run(tmp_path, "--file", str(tmp_path / "changed"), status=2)

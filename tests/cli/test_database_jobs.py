@@ -16,7 +16,7 @@ from quorate.model.base import replace
 from quorate.model.resources.database_jobs import AdoptableData, DatabaseBackup, DatabaseJobRequest, DatabaseJobStatus
 from quorate.model.resources.replication import BackupTimes
 from quorate.model.resources.unmanaged import UnmanagedServer, UnmanagedServersStatus
-from quorate.wire.host_channel import ControlAnswer
+from quorate.wire.host_channel import ControlResponse
 
 BACKUP = DatabaseBackup(name="20261220F", kind="full", ended_s=1.8e9, version="15", timeline=3, size_bytes=5 << 20)
 PLAN = DatabaseJobStatus(is_done=True, backups=(BACKUP,), archived_s=1.8e9, reached=7, warnings=("it is odd",))
@@ -37,7 +37,7 @@ def line(tmp_path: Path) -> Iterator[CommandLine]:
 
 
 def answer(line: CommandLine, *jobs: DatabaseJobStatus) -> None:
-    line.world.control_answers += [ControlAnswer(0, msgspec.to_builtins(job)) for job in jobs]
+    line.world.control_answers += [ControlResponse(0, msgspec.to_builtins(job)) for job in jobs]
 
 
 def test_backup_asks_for_the_same_job_until_it_is_done(line: CommandLine) -> None:
@@ -85,7 +85,7 @@ def test_restore_that_cannot_stop_the_group_names_the_remaining_commands(line: C
 
 def test_adoption_is_recorded_only_if_the_node_has_found_the_data(line: CommandLine) -> None:
     adopt = ("replica", "adopt", "db", "--node", "node1", "--reason", "restored with Barman", "--timeout", "10ms")
-    line.world.control_answers.append(ControlAnswer(0, problem="/d has no database"))
+    line.world.control_answers.append(ControlResponse(0, problem="/d has no database"))
     answer(line, RESTORED, RESTORED, RESTORED)
     assert "/d has no database" in line.run(*adopt, "--yes", status=2)
     assert "question_not_answered" in line.run(*adopt, status=2)
@@ -98,7 +98,7 @@ def test_adoption_is_recorded_only_if_the_node_has_found_the_data(line: CommandL
 def test_restore_is_refused_if_a_running_primary_cannot_archive_its_commits(line: CommandLine) -> None:
     line.run("group", "start", "db")
     line.do(line.world.report_desired_states("db"))
-    line.world.control_answers += [ControlAnswer(0, problem="the share is full")] * 2
+    line.world.control_answers += [ControlResponse(0, problem="the share is full")] * 2
     assert "commits_not_archived" in line.run("postgresql", "restore", "db", "--yes", status=2)
     answer(line, PLAN, RESTORED, PLAN, PLAN, RESTORED)
     for words, reached in (("lacks all unarchived commits", 0), ("has all commits up to 2027-01-1", 7)):
@@ -148,5 +148,5 @@ def test_restore_stops_nothing_in_maintenance_or_beside_an_unmanaged_server(line
 
 
 def test_proposed_command_names_the_group(line: CommandLine) -> None:
-    line.world.control_answers.append(ControlAnswer(0, problem="run `quorate postgresql backup GROUP`"))
+    line.world.control_answers.append(ControlResponse(0, problem="run `quorate postgresql backup GROUP`"))
     assert "backup db`" in " ".join(line.run("postgresql", "verify", "db", status=2).split())

@@ -22,7 +22,7 @@ from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources.generic_application import GenericApplication
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceType
-from quorate.wire.host_channel import ControlAnswer, LogRecord, OfflineReason, Open, ReportedState
+from quorate.wire.host_channel import ControlResponse, LogRecord, OfflineReason, Open, ReportedState
 
 
 class Watched(ResourceType):
@@ -89,7 +89,7 @@ class Watcher:
         Watched.stays, Watched.running, Watched.together = stays, [], []
         Watched.ends, Watched.entered = asyncio.Event(), asyncio.Event()
         self.resource_host = QuietHost()
-        self.answers: list[ControlAnswer] = []
+        self.answers: list[ControlResponse] = []
         spec = Open("r", "watched", "r", {}, looks_alive_poll_interval_ms=1, is_alive_poll_interval_ms=3)
         self.instance = Instance(spec, Watched, {}, self.resource_host)
 
@@ -100,7 +100,7 @@ class Watcher:
                 await self.resource_host.moved.wait()
 
     def control(self, verb: str = "", body: Json = None) -> None:
-        def answer(given: ControlAnswer) -> None:
+        def answer(given: ControlResponse) -> None:
             self.answers.append(given)
             self.resource_host.moved.set()
 

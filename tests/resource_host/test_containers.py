@@ -15,7 +15,7 @@ from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 from real_nodes.real_processes import wait_until
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.wire.host_channel import LogRecord, Offline, Online, Open, Prepare, ReportedState, State
+from quorate.wire.host_channel import LogRecord, Offline, Online, Open, Prepare, ReportedState, StateReport
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("podman")]
 
@@ -166,7 +166,7 @@ def test_user_who_owns_a_directory_above_a_volume_cannot_give_the_container_anot
     service = host.connect()
     service.send(opened(archive, "echo > /data/planted", volumes=[f"{home}/www:/data"]), Online("r", 1))
     end = service.until(
-        lambda one: isinstance(one, State) and one.state in {ReportedState.FAILED, ReportedState.CANNOT_HERE}
+        lambda one: isinstance(one, StateReport) and one.state in {ReportedState.FAILED, ReportedState.CANNOT_HERE}
     )
     assert not (system / "planted").exists()
     assert f"volumes is not safe: user nobody can change the directory {home};" in str(end)

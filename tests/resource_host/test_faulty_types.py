@@ -27,14 +27,14 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.wire.host_channel import (
     EXIT_DEADLOCK,
     CommandRefused,
-    Control,
+    ControlRequest,
     LogRecord,
     Offline,
     Online,
     Open,
-    Report,
     ReportedState,
-    State,
+    ResourceHostReport,
+    StateReport,
 )
 
 pytestmark = pytest.mark.root
@@ -83,9 +83,9 @@ def test_fault_in_a_type_has_a_defined_outcome_and_affects_no_other_resource(
 ) -> None:
     resource = fault.replace(" ", "-")
 
-    def is_outcome(report: Report) -> bool:
+    def is_outcome(report: ResourceHostReport) -> bool:
         match report:
-            case State(resource_id=one, state=state, detail=text):
+            case StateReport(resource_id=one, state=state, detail=text):
                 return (one, state.value) == (resource, outcome) and detail in text
             case CommandRefused(resource_id=one, code=code, detail=text):
                 return (one, code.value) == (resource, outcome) and detail in text
@@ -97,7 +97,7 @@ def test_fault_in_a_type_has_a_defined_outcome_and_affects_no_other_resource(
         service.state(ReportedState.ONLINE, resource)
         service.send(Offline(resource, 1))
     service.until(is_outcome)
-    service.send(Control(1, "neighbour", "echo", "works"), Offline(resource, 1))
+    service.send(ControlRequest(1, "neighbour", "echo", "works"), Offline(resource, 1))
     assert service.answer(1).body == "works"
 
 
@@ -105,7 +105,7 @@ def test_fault_in_a_type_has_a_defined_outcome_and_affects_no_other_resource(
 def test_result_of_an_operation_that_cannot_be_sent_is_a_problem(service: ServiceEnd, result: str) -> None:
     resource = f"control-{result}"
     bring_online(service, Open(resource, "faulty_type:Faulty", "faulty", {"fault": f"control returns {result}"}))
-    service.send(Control(2, resource, "anything"), Offline(resource, 1))
+    service.send(ControlRequest(2, resource, "anything"), Offline(resource, 1))
     assert service.answer(2).problem
 
 
@@ -130,13 +130,13 @@ def directory(tmp_path: Path) -> Iterator[Path]:
         group.rmdir()
 
 
-def come_online(service: ServiceEnd, fault: str, resource: str = "r", timeout_ms: int = 60_000) -> State:
+def come_online(service: ServiceEnd, fault: str, resource: str = "r", timeout_ms: int = 60_000) -> StateReport:
     """Bring a resource with this fault online. Return its state after the attempt."""
     properties: dict[str, PropertyValue] = {"fault": f"online {fault}"}
     service.send(Open(resource, "faulty_type:Faulty", "faulty", properties, deadlock_timeout_ms=timeout_ms))
     service.send(Online(resource, 1))
-    state = service.until(lambda report: isinstance(report, State) and report.state.value in ("online", "failed"))
-    assert isinstance(state, State)
+    state = service.until(lambda report: isinstance(report, StateReport) and report.state.value in ("online", "failed"))
+    assert isinstance(state, StateReport)
     return state
 
 
@@ -157,7 +157,7 @@ def test_processes_that_a_type_starts_by_itself_are_limited_and_end_with_the_res
         assert len(own_processes()) == 1
         service.send(Offline("r", 1))
         service.until(lambda report: isinstance(report, LogRecord) and "without context.processes" in report.text)
-        service.until(lambda report: isinstance(report, State) and report.state.value == "offline")
+        service.until(lambda report: isinstance(report, StateReport) and report.state.value == "offline")
         assert own_processes() == []
         assert come_online(service, "starts_program_itself").state.value == "online"
     assert len(own_processes()) == 1

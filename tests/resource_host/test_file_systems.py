@@ -28,7 +28,7 @@ from quorate.node.sentinel.handles import HandleRegistry
 from quorate.node.sentinel.handles_server import HandlesServer
 from quorate.node.sentinel.processes import ChildProcessTable
 from quorate.wire.handles import FileSystemHandle
-from quorate.wire.host_channel import Offline, Online, Open, ReportedState, State, Terminate
+from quorate.wire.host_channel import Offline, Online, Open, ReportedState, StateReport, Terminate
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("xfs")]
 
@@ -156,7 +156,7 @@ def stays_online(service: ServiceEnd) -> None:
     """Let the host check the resource many times. It must report no other state."""
     service.seen.clear()
     service.pass_time(0.3)
-    assert {one.state for one in service.seen if isinstance(one, State)} <= {ReportedState.ONLINE}
+    assert {one.state for one in service.seen if isinstance(one, StateReport)} <= {ReportedState.ONLINE}
 
 
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
@@ -302,7 +302,7 @@ def test_disk_whose_name_is_missing_for_a_moment_is_waited_for_and_does_not_fail
     name = tmp_path / "by-id"
     spec = replace(opened((str(name), "ext4"), tmp_path / "data"), looks_alive_poll_interval_ms=10)
     service.send(spec, Online("r", 1))
-    service.until(lambda report: isinstance(report, State) and report.detail.startswith("waiting"))
+    service.until(lambda report: isinstance(report, StateReport) and report.detail.startswith("waiting"))
     name.symlink_to(disk[0])
     service.state(ReportedState.ONLINE)
     name.unlink()
@@ -500,7 +500,7 @@ def test_process_of_root_that_hides_a_file_in_a_socket_is_named_and_the_disk_sta
     with waiting(*hiding(IN_SOCKET, tmp_path / "data/file", 0)) as program:
         service.send(Offline("r", 1))
         named = f"(process {program.pid} of user root) may have one of its files in a socket"
-        service.until(lambda report: isinstance(report, State) and named in report.detail)
+        service.until(lambda report: isinstance(report, StateReport) and named in report.detail)
         assert not file_systems.is_released(disk[0])
         program.kill()
     service.send(Offline("r", 1))

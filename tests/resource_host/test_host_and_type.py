@@ -19,14 +19,14 @@ from real_nodes.host_under_test import (
 from quorate.model.base import replace
 from quorate.wire.host_channel import (
     Close,
-    Control,
+    ControlRequest,
     FailureKind,
     LogRecord,
     Offline,
     Online,
     Prepare,
     ReportedState,
-    State,
+    StateReport,
 )
 
 
@@ -42,12 +42,12 @@ def test_resource_fails_after_a_failed_check_but_not_after_an_embedded_failure(h
     bring_online(service, open_misbehaving("DeadInside", looks_alive_poll_interval_ms=50))
     assert service.state(ReportedState.FAILED).failure is FailureKind.GENERAL
     bring_online(service, open_misbehaving("WellBehaved", "s"))
-    service.send(Control(1, "s", "echo", {"a": [1]}), Control(2, "s", "fail_inside"))
+    service.send(ControlRequest(1, "s", "echo", {"a": [1]}), ControlRequest(2, "s", "fail_inside"))
     assert service.answer(1).body == {"a": [1]}
-    inside = service.until(lambda report: isinstance(report, State) and report.failure is FailureKind.EMBEDDED)
-    assert isinstance(inside, State)
+    inside = service.until(lambda report: isinstance(report, StateReport) and report.failure is FailureKind.EMBEDDED)
+    assert isinstance(inside, StateReport)
     assert inside.state is ReportedState.ONLINE
-    service.send(Control(3, "s", "fail"))
+    service.send(ControlRequest(3, "s", "fail"))
     assert service.state(ReportedState.FAILED, "s").detail == "asked to fail"
 
 
@@ -55,18 +55,18 @@ def test_resource_fails_after_a_failed_check_but_not_after_an_embedded_failure(h
 def test_embedded_failure_can_recover_and_a_lock_ends_when_the_resource_stops(host: HostUnderTest) -> None:
     service = host.connect()
     bring_online(service, open_misbehaving("WellBehaved", "s"))
-    service.send(Control(1, "s", "fail_inside"), Control(2, "s", "lock", "a snapshot is made"))
-    locked = service.until(lambda report: isinstance(report, State) and bool(report.locked))
-    assert isinstance(locked, State)
+    service.send(ControlRequest(1, "s", "fail_inside"), ControlRequest(2, "s", "lock", "a snapshot is made"))
+    locked = service.until(lambda report: isinstance(report, StateReport) and bool(report.locked))
+    assert isinstance(locked, StateReport)
     assert (locked.state, locked.failure, locked.locked) == (
         ReportedState.ONLINE,
         FailureKind.EMBEDDED,
         "a snapshot is made",
     )
     assert host.connect().inventory.states[0].locked == "a snapshot is made", "a new service learns of it"
-    service.send(Control(3, "s", "recover_inside"))
-    recovered = service.until(lambda report: isinstance(report, State) and report.failure is None)
-    assert isinstance(recovered, State)
+    service.send(ControlRequest(3, "s", "recover_inside"))
+    recovered = service.until(lambda report: isinstance(report, StateReport) and report.failure is None)
+    assert isinstance(recovered, StateReport)
     assert recovered.locked
     service.send(Offline("s", 1))
     assert not service.state(ReportedState.OFFLINE, "s").locked
@@ -121,10 +121,10 @@ def test_type_that_watches_itself_gets_only_the_thorough_checks_that_it_requests
         service.until(lambda report: isinstance(report, LogRecord) and text in report.text)
         return True
 
-    service.send(Control(1, "r", "suspect"))
+    service.send(ControlRequest(1, "r", "suspect"))
     assert asked("a handle was signalled")
     assert asked("asked whether it is alive")
-    service.send(Control(2, "r", "die"), Control(3, "r", "suspect"))
+    service.send(ControlRequest(2, "r", "die"), ControlRequest(3, "r", "suspect"))
     assert service.state(ReportedState.FAILED).detail == "the thorough health check failed"
     assert not [one for one in service.seen if isinstance(one, LogRecord) and "looks alive" in one.text]
 
@@ -141,8 +141,8 @@ def test_resource_in_maintenance_does_not_fail_until_the_maintenance_ends(host: 
     (program,) = processes_with("QUORATE_RESOURCE=r\0")
     os.kill(program, signal.SIGKILL)
     for words in ("was killed by signal 9", "the thorough health check failed"):
-        seen = service.until(lambda report, words=words: isinstance(report, State) and words in report.detail)  # type: ignore[misc]
-        assert isinstance(seen, State)
+        seen = service.until(lambda report, words=words: isinstance(report, StateReport) and words in report.detail)  # type: ignore[misc]
+        assert isinstance(seen, StateReport)
         assert (seen.state, seen.maintained) == (ReportedState.ONLINE, True)
     assert host.connect().inventory.states[0].maintained, "a new service learns of it"
     service.send(spec)

@@ -36,17 +36,17 @@ from quorate.wire.host_channel import (
     EXIT_LEASE_EXPIRED,
     EXIT_USAGE,
     Close,
-    Control,
+    ControlRequest,
     FailureKind,
-    Inventory,
     InventoryReport,
+    InventoryRequest,
     LogRecord,
     Offline,
     Online,
     Open,
     RefusalCode,
     ReportedState,
-    State,
+    StateReport,
     Terminate,
 )
 from quorate.wire.lease_page import LeaseWriter
@@ -180,7 +180,7 @@ def test_second_connection_takes_over_running_resources_when_the_first_one_ends(
     assert [(state.state, state.token) for state in new.inventory.states] == [(ReportedState.ONLINE, 4)]
     assert new.inventory.highest_tokens == {"r": 4}
     old.close()
-    new.send(Inventory())
+    new.send(InventoryRequest())
     report = new.until(lambda report: isinstance(report, InventoryReport))
     assert isinstance(report, InventoryReport)
     assert report.states[0].state is ReportedState.ONLINE
@@ -198,7 +198,7 @@ def test_command_with_an_old_token_is_refused_on_every_connection(host: HostUnde
         assert refusal.code is RefusalCode.STALE_TOKEN
         assert refusal.token == 4
     service.send(Close("r"), open_program("sleep 86400"), Online("r", 4))
-    assert service.until(lambda report: not isinstance(report, State)) is not None
+    assert service.until(lambda report: not isinstance(report, StateReport)) is not None
     assert host.connect().inventory.highest_tokens == {"r": 5}
 
 
@@ -212,9 +212,11 @@ def test_resources_end_with_the_lease_and_can_start_again_with_a_new_lease(tmp_p
         bring_online(service, open_misbehaving("WellBehaved", "s"))
         end_s = boot_time_s() + 0.2
         page.write(1, end_s, stop_timeout_s=60.0)
-        states = {service.until(lambda r: isinstance(r, State) and r.state is ReportedState.OFFLINE) for _ in range(2)}
-        assert all(isinstance(state, State) and state.since_boot_s >= end_s for state in states)
-        assert all(isinstance(state, State) and "lease" in state.detail for state in states)
+        states = {
+            service.until(lambda r: isinstance(r, StateReport) and r.state is ReportedState.OFFLINE) for _ in range(2)
+        }
+        assert all(isinstance(state, StateReport) and state.since_boot_s >= end_s for state in states)
+        assert all(isinstance(state, StateReport) and "lease" in state.detail for state in states)
         service.send(Online("r", 1))
         assert service.refusal().code is RefusalCode.LEASE_OVER
         page.write(1, boot_time_s() + 600)
@@ -237,7 +239,7 @@ def test_host_exits_with_all_programs_if_a_resource_does_not_stop_after_the_leas
             bring_online(service, open_misbehaving(vice))
             pids = processes_with("QUORATE_RESOURCE=r\0")
             if vice == "WellBehaved":
-                service.send(Control(1, "r", "block"))
+                service.send(ControlRequest(1, "r", "block"))
                 service.until(lambda report: isinstance(report, LogRecord) and "blocks" in report.text)
             page.write(1, 0.0, stop_timeout_s=0.1)
             assert host.wait() == EXIT_LEASE_EXPIRED
@@ -257,7 +259,7 @@ def test_host_exits_and_records_the_call_if_a_resource_type_exceeds_its_time_lim
     service.send(*([hasty] if vice == "BlocksOnline" else []), Online("r", 1))
     service.state(ReportedState.ONLINE if vice == "RefusesToStop" else ReportedState.STARTING)
     if vice == "IgnoresCancel":
-        service.until(lambda report: isinstance(report, State) and report.checkpoint == 1)
+        service.until(lambda report: isinstance(report, StateReport) and report.checkpoint == 1)
     if vice != "BlocksOnline":
         service.send(hasty, Terminate("r", 1))
     assert host.wait() == EXIT_DEADLOCK
@@ -274,7 +276,9 @@ def test_start_without_progress_fails_and_a_slow_start_with_progress_succeeds(ho
     assert "no progress" in service.state(ReportedState.FAILED).detail
     service.send(open_misbehaving("SlowOnline", "s"), Online("s", 1))
     service.state(ReportedState.ONLINE, "s")
-    steps = [report.checkpoint for report in service.seen if isinstance(report, State) and report.resource_id == "s"]
+    steps = [
+        report.checkpoint for report in service.seen if isinstance(report, StateReport) and report.resource_id == "s"
+    ]
     assert max(steps) == 10
     assert len(processes_with("QUORATE_RESOURCE=r\0")) == 0
 
@@ -439,7 +443,7 @@ def test_resource_that_must_not_be_killed_is_unable_to_stop_until_it_stops(host:
     service.pass_time(1.5)  # longer than the limit of a call: no call waits here
     assert pid in processes_with("QUORATE_RESOURCE=r\0")
     assert host.connect().inventory.states[0].state is ReportedState.UNABLE_TO_STOP
-    service.send(Control(1, "r", "relent", None))
+    service.send(ControlRequest(1, "r", "relent", None))
     service.state(ReportedState.OFFLINE)
     assert processes_with("QUORATE_RESOURCE=r\0") == []
 

@@ -13,7 +13,16 @@ from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
 from quorate.adapters.kernel.packet_filter import AddressGuard
 from quorate.model.resources.properties import PropertyValue
 from quorate.wire.handles import AddressHandle
-from quorate.wire.host_channel import Control, LogRecord, Offline, Online, Open, Prepare, ReportedState, State
+from quorate.wire.host_channel import (
+    ControlRequest,
+    LogRecord,
+    Offline,
+    Online,
+    Open,
+    Prepare,
+    ReportedState,
+    StateReport,
+)
 
 __all__ = ["cable"]
 
@@ -83,13 +92,13 @@ def test_answer_of_another_interface_of_the_owner_is_no_conflict(
         service.send(Online("r", 1))
         service.state(ReportedState.ONLINE)
         service.pass_time(0.6)
-        service.send(Control(1, "r", "announce"))
+        service.send(ControlRequest(1, "r", "announce"))
         service.answer(1)
-        assert not [one for one in service.seen if isinstance(one, State) and "in use" in one.detail]
+        assert not [one for one in service.seen if isinstance(one, StateReport) and "in use" in one.detail]
 
 
 def has_waited(service: ServiceEnd) -> bool:
-    return any(isinstance(report, State) and report.detail.startswith("waiting") for report in service.seen)
+    return any(isinstance(report, StateReport) and report.detail.startswith("waiting") for report in service.seen)
 
 
 @pytest.mark.root
@@ -218,7 +227,7 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
         service.seen.clear()
         for fault, repairs in faults.items():
             service.pass_time(0.3)  # a change of the order of the addresses is followed by a second log line
-            service.send(Control(1, "r", "announce"))
+            service.send(ControlRequest(1, "r", "announce"))
             service.answer(1)
             earlier = len(service.seen)
             ip(fault)
@@ -234,7 +243,7 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
             index = next(link.index for link in routes.links() if link.name == "link0")
             assert set(sentinel.held) == {AddressHandle(index, ADDRESS, 24)}
             assert guard.list_protected() == (ADDRESS,)
-        states = [(one.state, one.waits_for_network) for one in service.seen if isinstance(one, State)]
+        states = [(one.state, one.waits_for_network) for one in service.seen if isinstance(one, StateReport)]
         assert set(states) == {(ReportedState.ONLINE, True), (ReportedState.ONLINE, False)}
         sentinel.grants = False  # as after the sentinel has removed the address itself
         ip(f"address delete {ADDRESS}/24 dev link0")

@@ -19,7 +19,7 @@ from quorate.model.security.secret import resource_associated_data
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources import BUILT_IN_TYPES, find_type
-from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState, State
+from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState, StateReport
 
 KEY = generate_key()
 KEYS = read_keyring_text(KEY.decode())
@@ -128,8 +128,8 @@ def test_previous_secret_is_hidden_in_the_result_of_a_health_check(host: HostUnd
     service.state(ReportedState.OFFLINE)
     check = "command:/bin/sh -c 'echo correct-horse battery-staple; exit 1'"
     service.send(program("exec sleep 999", "battery-staple", health_check=check), Online("r", 2))
-    state = service.until(lambda one: isinstance(one, State) and one.check is not None)
-    assert isinstance(state, State)
+    state = service.until(lambda one: isinstance(one, StateReport) and one.check is not None)
+    assert isinstance(state, StateReport)
     assert state.check is not None
     assert state.check.problem.endswith(": *** ***")
     assert "horse" not in repr(host.connect().inventory)

@@ -21,7 +21,7 @@ from quorate.model.security.secret import resource_associated_data
 from quorate.resources.network_name import MANIFEST, NetworkName
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.testing import run_checks
-from quorate.wire.host_channel import Close, FailureKind, Offline, Online, Open, ReportedState, State
+from quorate.wire.host_channel import Close, FailureKind, Offline, Online, Open, ReportedState, StateReport
 
 NAME = "www.example.test"
 KEY = base64.b64encode(b"the key that the server knows").decode()
@@ -190,8 +190,8 @@ def network_name(directory: Path, port: int, key: str = KEY, **more: PropertyVal
 
 def embedded_failure(service: ServiceEnd) -> str:
     """Wait until the resource reports a failure inside it, and return the reason. The resource is still online."""
-    report = service.until(lambda one: isinstance(one, State) and one.failure is not None, 30)
-    assert isinstance(report, State)
+    report = service.until(lambda one: isinstance(one, StateReport) and one.failure is not None, 30)
+    assert isinstance(report, StateReport)
     assert (report.state, report.failure) == (ReportedState.ONLINE, FailureKind.EMBEDDED)
     return report.detail
 
@@ -247,5 +247,5 @@ def test_missing_dns_server_is_reported_until_it_answers_and_does_not_delay_a_st
     service.send(Online("r", 1))
     embedded_failure(service)
     with dns_server(tmp_path, port):
-        service.until(lambda one: isinstance(one, State) and one.failure is None, 60)
+        service.until(lambda one: isinstance(one, StateReport) and one.failure is None, 60)
         assert addresses(port) == ["192.0.2.7"]

@@ -31,7 +31,7 @@ from quorate.resources.ocf.metadata import AgentLoadError, parse_metadata
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 from quorate.sdk.testing import run_calls
-from quorate.wire.host_channel import Offline, Online, Open, ReportedState, Search, Terminate
+from quorate.wire.host_channel import FindRunningResource, Offline, Online, Open, ReportedState, Terminate
 
 METADATA = b"""<?xml version="1.0"?>
 <resource-agent name="web">
@@ -375,10 +375,10 @@ def test_host_stops_a_deleted_resource_that_an_earlier_boot_has_left(tmp_path: P
         bring_online(host.connect(), spec)
     with HostUnderTest(tmp_path / "second boot", *notes) as host:
         service = host.connect()
-        service.send(Search(1, "r", None, may_stop=False))
+        service.send(FindRunningResource(1, "r", None, may_stop=False))
         assert (bool(service.answer(1).body), link.is_symlink()) == (True, True)
-        service.send(Search(2, "r", None, may_stop=True))
+        service.send(FindRunningResource(2, "r", None, may_stop=True))
         assert (service.answer(2).body, link.is_symlink()) == ("", False)
         link.symlink_to("/etc/hostname")
-        service.send(Search(3, "r", spec, may_stop=True))
+        service.send(FindRunningResource(3, "r", spec, may_stop=True))
         assert (bool(service.answer(3).body), link.is_symlink()) == (True, True), "the cluster has not made this link"

@@ -9,7 +9,7 @@ import socket
 import pytest
 
 from quorate.resource_host.facilities.program_http import MAX_BODY_BYTES, serve_request
-from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest
+from quorate.wire.program_requests import NO_CONTENT_RESPONSE, ProgramAnswer, ProgramRequest
 
 pytestmark = pytest.mark.usefixtures("in_virtual_time")
 
@@ -19,7 +19,7 @@ REQUEST = b"GET /v1/state HTTP/1.1\r\nHost: cluster\r\n\r\n"
 async def serve(own: socket.socket, answer_after_s: float) -> None:
     async def answer(_: ProgramRequest) -> ProgramAnswer:
         await asyncio.sleep(answer_after_s)
-        return DONE
+        return NO_CONTENT_RESPONSE
 
     reader, writer = await asyncio.open_unix_connection(sock=own)
     with contextlib.closing(writer):
@@ -35,7 +35,7 @@ async def test_program_that_closes_its_sending_side_gets_a_late_answer(more: byt
         program.sendall(REQUEST + more)
         program.shutdown(socket.SHUT_WR)  # as socat does
         await serve(own, 0.05)
-        assert program.recv(100).startswith(b"HTTP/1.1 %d " % DONE.status)
+        assert program.recv(100).startswith(b"HTTP/1.1 %d " % NO_CONTENT_RESPONSE.status)
 
 
 async def test_nothing_waits_for_the_answer_to_a_program_that_has_left() -> None:

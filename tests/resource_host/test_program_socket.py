@@ -18,17 +18,17 @@ from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, 
 from quorate.model.resources.properties import PropertyValue
 from quorate.runtime.overriding import override
 from quorate.wire.host_channel import (
+    ClusterResponse,
     LogRecord,
     Offline,
     Online,
     Open,
     ReportedState,
-    RequestAnswer,
     RequestToCluster,
-    State,
+    StateReport,
     Terminate,
 )
-from quorate.wire.program_requests import DONE, ProgramAnswer
+from quorate.wire.program_requests import NO_CONTENT_RESPONSE, ProgramAnswer
 
 pytestmark = pytest.mark.needs("curl")
 
@@ -112,8 +112,8 @@ def test_resource_is_online_when_its_program_says_that_it_is_ready(tmp_path: Pat
     while not listens(path):
         time.sleep(0.01)
     assert ask(path, "PUT", "/v1/progress", b"loading data")[0] == 204
-    progress = service.until(lambda report: isinstance(report, State) and report.checkpoint == 1)
-    assert isinstance(progress, State)
+    progress = service.until(lambda report: isinstance(report, StateReport) and report.checkpoint == 1)
+    assert isinstance(progress, StateReport)
     assert (progress.state, progress.detail) == (ReportedState.STARTING, "loading data")
     assert ask(path, "PUT", "/v1/ready", b"7 tables")[0] == 204
     service.state(ReportedState.ONLINE)
@@ -216,10 +216,10 @@ def test_request_of_a_program_survives_a_restart_of_the_service(tmp_path: Path, 
     service.close()
     new = host.connect()
     assert asked(new) == first, "the new service gets the same request"
-    new.send(RequestAnswer(first.request_id, None), Online("r", 5))
+    new.send(ClusterResponse(first.request_id, None), Online("r", 5))
     again = asked(new)
     assert (again.token, again.request_id) == (5, first.request_id)
-    new.send(RequestAnswer(first.request_id, ProgramAnswer(status=204, version="7")))
+    new.send(ClusterResponse(first.request_id, ProgramAnswer(status=204, version="7")))
     answer = waiting.getresponse()
     assert (answer.status, answer.headers["ETag"]) == (204, '"7"')
 
@@ -231,7 +231,7 @@ def test_new_service_learns_the_locks_of_running_programs_only(tmp_path: Path, h
     for method, name in (("PUT", "a"), ("PUT", "b"), ("DELETE", "a")):
         waiting = Socket(path)
         waiting.request(method, f"/v1/locks/{name}")
-        service.send(RequestAnswer(asked(service).request_id, DONE))
+        service.send(ClusterResponse(asked(service).request_id, NO_CONTENT_RESPONSE))
         assert waiting.getresponse().status == 204
     assert host.connect().inventory.locks == {"r": ["b"]}
     service.send(Terminate("r", 1))

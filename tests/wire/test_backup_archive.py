@@ -9,7 +9,7 @@ import pytest
 
 from quorate.model.backup.archive import BACKUP_FORMAT_VERSION, BackupEntry, BackupManifest
 from quorate.model.base import CorruptData, replace
-from quorate.wire.backup_archive import MAX_ENTRIES, entries_digest, entry_lines, read_archive, write_archive
+from quorate.wire.backup_archive import MAX_BACKUP_ENTRIES, read_archive, serialize_entries, sha256_hex, write_archive
 
 ENTRIES = (BackupEntry(key="a/1", value=b'{"x":1}'), BackupEntry(key="b", value=bytes(range(256))))
 
@@ -17,12 +17,12 @@ ENTRIES = (BackupEntry(key="a/1", value=b'{"x":1}'), BackupEntry(key="b", value=
 def manifest(lines: bytes) -> BackupManifest:
     return BackupManifest(
         format=BACKUP_FORMAT_VERSION, cluster_id="c", cluster_name="alpha", generation=1, revision=7, at="2027", node="n1",
-        entries=len(ENTRIES), size_bytes=len(lines), sha256=entries_digest(lines),
+        entries=len(ENTRIES), size_bytes=len(lines), sha256=sha256_hex(lines),
     )  # fmt: skip
 
 
 def archive() -> bytes:
-    lines = entry_lines(ENTRIES)
+    lines = serialize_entries(ENTRIES)
     return write_archive(manifest(lines), lines)
 
 
@@ -80,14 +80,14 @@ def test_backup_archive_with_additional_members_or_too_many_keys_is_refused() ->
         read_archive(with_member(tarfile.TarInfo("more")), "x")
     with pytest.raises(CorruptData, match="more data after"):
         read_archive(archive()[: -tarfile.RECORDSIZE // 2] + archive(), "x")
-    lines = b"{}\n" * (MAX_ENTRIES + 1)
-    many = replace(manifest(lines), entries=MAX_ENTRIES + 1)
+    lines = b"{}\n" * (MAX_BACKUP_ENTRIES + 1)
+    many = replace(manifest(lines), entries=MAX_BACKUP_ENTRIES + 1)
     with pytest.raises(CorruptData, match="at most"):
         read_archive(write_archive(many, lines), "x")
 
 
 def test_backup_archive_of_a_newer_format_or_with_a_wrong_key_count_is_refused() -> None:
-    lines = entry_lines(ENTRIES)
+    lines = serialize_entries(ENTRIES)
     newer = write_archive(replace(manifest(lines), format=BACKUP_FORMAT_VERSION + 1), lines)
     with pytest.raises(CorruptData, match="reads only formats up to"):
         read_archive(newer, "x")

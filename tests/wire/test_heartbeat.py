@@ -14,7 +14,15 @@ from quorate.core.authority.timings import DEFAULT_TIMINGS
 from quorate.core.network.sessions import Envelope
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.loop import SendDatagram, SentinelLoop
-from quorate.wire.heartbeat import FRAME_LIMIT_BYTES, VERSION, BadDatagram, Frame, _mac, decode_frame, encode_frame
+from quorate.wire.heartbeat import (
+    MAX_FRAME_BYTES,
+    PROTOCOL_VERSION,
+    BadDatagram,
+    Frame,
+    _mac,
+    decode_frame,
+    encode_frame,
+)
 
 KEY = b"k" * 32
 BEAT = Heartbeat(sender=Peer(1, "1.a"), epoch=2, sent_at=3.5, serial=7, up=True, heard=(2, 3), mutual=(2,), ended="1.0")
@@ -42,9 +50,7 @@ def test_heartbeat_in_a_cluster_of_64_nodes_fits_one_ethernet_frame() -> None:
         log=RaftLogPosition("f" * 16, 10**12),
     )
     envelope = Envelope(2**56, 2**56, 10**9, 123456.789012345, 10**6)
-    assert (
-        len(encode_frame(Frame(beat, envelope, seen_log=RaftLogPosition("f" * 16, 10**12)), KEY)) <= FRAME_LIMIT_BYTES
-    )
+    assert len(encode_frame(Frame(beat, envelope, seen_log=RaftLogPosition("f" * 16, 10**12)), KEY)) <= MAX_FRAME_BYTES
 
 
 @given(position=st.integers(min_value=0), change=st.integers(min_value=1, max_value=255))
@@ -87,7 +93,7 @@ def test_datagram_with_one_wrong_value_is_refused_or_does_no_harm(position: int,
     body[position % len(body)] = value
     data = json.dumps(body).encode()
     try:
-        frame = decode_frame(VERSION + _mac(data, KEY) + data, KEY)
+        frame = decode_frame(PROTOCOL_VERSION + _mac(data, KEY) + data, KEY)
     except BadDatagram:
         return
     loop = SentinelLoop(2, DEFAULT_TIMINGS, session=2, boot_id="b", ended="", now=100.0)
@@ -100,7 +106,7 @@ def test_datagram_with_one_wrong_value_is_refused_or_does_no_harm(position: int,
 
 def refused(data: bytes) -> None:
     with pytest.raises(BadDatagram):
-        decode_frame(VERSION + _mac(data, KEY) + data, KEY)
+        decode_frame(PROTOCOL_VERSION + _mac(data, KEY) + data, KEY)
 
 
 @pytest.mark.parametrize(

@@ -16,20 +16,22 @@ from quorate.runtime.clock import boot_time_s
 from quorate.wire import handles, host_channel
 from quorate.wire.lease_page import NO_LEASE, BadLeasePage, LeaseReader, LeaseWriter, incarnation_hash
 
-COMMANDS: list[host_channel.Command] = [
+COMMANDS: list[host_channel.ResourceHostCommand] = [
     host_channel.Open("r", "generic_application", "a", {"command_line": "x", "n": 1, "list": ["a", "b"], "b": True}),
     host_channel.Online("r", 1),
     host_channel.Offline("r", 2, host_channel.OfflineReason.MOVE),
     host_channel.Terminate("r", 3),
     host_channel.Close("r"),
-    host_channel.Control(4, "r", "verb", {"deep": [1, {"x": None}]}),
+    host_channel.ControlRequest(4, "r", "verb", {"deep": [1, {"x": None}]}),
     host_channel.Prepare("r"),
-    host_channel.Inventory(),
+    host_channel.InventoryRequest(),
 ]
-STATE = host_channel.State("r", 1, host_channel.ReportedState.FAILED, "why", 1.5, 2, host_channel.FailureKind.GENERAL)
-REPORTS: list[host_channel.Report] = [
+STATE = host_channel.StateReport(
+    "r", 1, host_channel.ReportedState.FAILED, "why", 1.5, 2, host_channel.FailureKind.GENERAL
+)
+REPORTS: list[host_channel.ResourceHostReport] = [
     STATE,
-    host_channel.ControlAnswer(4, [1, 2]),
+    host_channel.ControlResponse(4, [1, 2]),
     host_channel.InventoryReport("shared", 12, (STATE, STATE), {"r": 1}),
     host_channel.CommandRefused("r", "online", host_channel.RefusalCode.STALE_TOKEN, "old", 1),
     host_channel.LogRecord("r", "info", "text", 1.5),
@@ -69,7 +71,7 @@ def test_holdings_messages_are_read_as_sent_and_invalid_lines_are_refused() -> N
         handles.Release(2, "shared", "r", handles.AddressHandle(2, "192.0.2.1", 24)),
         handles.Answer(2, granted=False, detail="no lease"),
     ]
-    splitter = handles.LineSplitter()
+    splitter = handles.HandleMessageDecoder()
     stream = b"".join(handles.encode(message) for message in messages)
     assert [found for byte in stream for found in splitter.feed(bytes([byte]))] == messages
     for line in (b"x", b"{}", b'{"op":"register","request_id":1,"host":"h","resource_id":"r","holding":{"kind":"x"}}'):

@@ -82,12 +82,12 @@ PIECES: Final = (
 
 def sealed(body: bytes) -> bytes:
     """Return a datagram with that body and the right key."""
-    return heartbeat.VERSION + blake2s(body, key=KEY, digest_size=16, person=b"quorateH").digest() + body
+    return heartbeat.PROTOCOL_VERSION + blake2s(body, key=KEY, digest_size=16, person=b"quorateH").digest() + body
 
 
 def body_of(message: Heartbeat | Acknowledgement) -> bytes:
     frame = heartbeat.Frame(message, SESSION, seen_log=RaftLogPosition("a", 4))
-    return heartbeat.encode_frame(frame, KEY)[len(heartbeat.VERSION) + heartbeat.MAC_BYTES :]
+    return heartbeat.encode_frame(frame, KEY)[len(heartbeat.PROTOCOL_VERSION) + heartbeat.MAC_BYTES :]
 
 
 def token(body: bytes) -> str:
@@ -112,10 +112,10 @@ def backup_of(objects: bytes) -> bytes:
         BackupEntry(key=key.decode(errors="replace"), value=value)
         for key, _, value in (line.partition(b" ") for line in objects.splitlines())
     ]
-    lines = backup_archive.entry_lines(tuple(entries))
+    lines = backup_archive.serialize_entries(tuple(entries))
     manifest = BackupManifest(
         format=BACKUP_FORMAT_VERSION, cluster_id="c", cluster_name="alpha", generation=1, revision=7, at="2027", node="n1",
-        entries=len(entries), size_bytes=len(lines), sha256=backup_archive.entries_digest(lines),
+        entries=len(entries), size_bytes=len(lines), sha256=backup_archive.sha256_hex(lines),
     )  # fmt: skip
     return backup_archive.write_archive(manifest, lines)
 
@@ -178,7 +178,7 @@ JOINING: Final = EnrolmentRequest(
     secret="00", name="n4", networks={"a": "10.0.0.4/24"}, certificate_request="x", version="1"
 )
 REQUEST: Final = pki.create_csr(pki.generate_key(), "n4")
-STATE: Final = host_channel.State("r", 1, host_channel.ReportedState.ONLINE, "it runs", 1.5)
+STATE: Final = host_channel.StateReport("r", 1, host_channel.ReportedState.ONLINE, "it runs", 1.5)
 PARSERS: Final = file_and_request_parsers.PARSERS | {
     "heartbeat": Parser(
         lambda data: heartbeat.decode_frame(data, KEY), (sealed(body_of(BEAT)),), (heartbeat.BadDatagram,)
@@ -287,20 +287,22 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     ),
     "keys of a disk": Parser(scsi.decode_keys, (struct.pack(">II2Q", 1, 16, 5, 6),), (scsi.ScsiError,)),
     "packet with a permit": Parser(
-        lambda data: probe_permit.reply_to(data, [KEY]), (probe_permit.create_permit(bytes(16), KEY) + bytes(99),), ()
+        lambda data: probe_permit.probe_reply(data, [KEY]),
+        (probe_permit.create_permit(bytes(16), KEY) + bytes(99),),
+        (),
     ),
     "sense data of a disk": Parser(scsi.decode_sense, (b"\x72\x06\x29\x00", b"\x70\0\x06" + bytes(15))),
     "report of a resource host": Parser(
         lambda data: host_channel.report_decoder().feed(frame(data)),
         (host_channel.encode(STATE)[4:],),
         (host_channel.BadFrame,),
-        host_channel.FRAME_LIMIT_BYTES,
+        host_channel.MAX_FRAME_BYTES,
     ),
     "order to a resource host": Parser(
         lambda data: host_channel.command_decoder().feed(data),
         (host_channel.encode(host_channel.Online("r", 1)),),
         (host_channel.BadFrame,),
-        host_channel.FRAME_LIMIT_BYTES,
+        host_channel.MAX_FRAME_BYTES,
     ),
     "status of the quorum keeper": Parser(
         lambda data: decode(data, quorum_channel.StorageProcessStatus),

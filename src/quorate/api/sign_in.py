@@ -33,7 +33,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.schema.users import SignInRequest, SignInResponse
-from quorate.wire.console_connection import bind_session
+from quorate.wire.console_connection import bind_session_to_address
 
 BEARER_PREFIX: Final = "Bearer "
 TOKEN_BYTES: Final = 32
@@ -89,7 +89,7 @@ class SessionManager:
 
     async def sign_in(self, request: SignInRequest) -> SignInResponse:
         """Start a session for a user with a valid password or link. Raises Refused."""
-        session = bind_session(secrets.token_urlsafe(TOKEN_BYTES), request.source)
+        session = bind_session_to_address(secrets.token_urlsafe(TOKEN_BYTES), request.source)
         own = sessions.token_hash(session)
         if request.code:
             code = sessions.token_hash(request.code)

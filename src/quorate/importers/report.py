@@ -12,7 +12,7 @@ from typing import Literal, Protocol
 from quorate.model.base import Value, replace
 from quorate.model.problems import Problem, warning
 from quorate.schema.configuration import Configuration
-from quorate.wire.configuration_file import write_file
+from quorate.wire.configuration_file import serialize_configuration
 
 
 class ImportedLine(Value, frozen=True, kw_only=True):
@@ -144,7 +144,7 @@ class ImportReport:
         for heading, entries in sections.items():
             comments += ["", heading, *(f"  {entry}" for entry in entries)] if entries else []
         clean = [" ".join(comment.splitlines()) for comment in comments]
-        text = write_file(configuration, [*clean, ""])
+        text = serialize_configuration(configuration, [*clean, ""])
         return ImportResult(text=text, carried_over=imported, not_needed=unneeded, not_carried_over=problems)
 
     def _report_rest(self, part: SourceItem) -> None:

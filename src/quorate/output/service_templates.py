@@ -527,7 +527,9 @@ def equivalent_command(answers: FormValues) -> str:
 
 def equivalent_config_file(answers: FormValues) -> str:
     """Return a configuration file for `quorate apply` that creates the same service."""
-    from quorate.wire.configuration_file import write_file  # its library costs memory, and only the wizard needs it
+    from quorate.wire.configuration_file import (
+        serialize_configuration,  # its library costs memory, and only the wizard needs it
+    )
 
     secrets = {one.name for one in selected_template(answers).questions if one.is_secret}
     resources, preferred = service_resources(answers), _preferred(answers)
@@ -549,4 +551,4 @@ def equivalent_config_file(answers: FormValues) -> str:
         )
         for name, settings in group_settings(answers, resources).items()
     }
-    return write_file(Configuration(groups=groups))
+    return serialize_configuration(Configuration(groups=groups))

@@ -13,8 +13,8 @@ from typing import Final
 
 from quorate.model.problems import error
 from quorate.resource_host.lifecycle.instance import Instance
-from quorate.wire.host_channel import RequestAnswer, RequestToCluster
-from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, error_response
+from quorate.wire.host_channel import ClusterResponse, RequestToCluster
+from quorate.wire.program_requests import NO_CONTENT_RESPONSE, ProgramAnswer, ProgramRequest, error_response
 
 RESPONSE_TIMEOUT_S: Final = 10.0
 """The response timeout. The daemon restarts in about two seconds."""
@@ -47,7 +47,7 @@ class DaemonRequestForwarder:
                         RequestToCluster(request_id, instance.resource_id, instance.token, request)
                     )
                     if response is not None:
-                        if takes_lock and response.status == DONE.status:
+                        if takes_lock and response.status == NO_CONTENT_RESPONSE.status:
                             reports.record_lock(
                                 request.method, request.path.removeprefix(LOCKS_URL_PATH).removeprefix("/")
                             )
@@ -72,11 +72,11 @@ class DaemonRequestForwarder:
         request = ProgramRequest(method="DELETE", path=LOCKS_URL_PATH)
         self._send(RequestToCluster(uuid.uuid4().hex, instance.resource_id, instance.token, request))
 
-    def on_response(self, message: RequestAnswer) -> None:
+    def on_response(self, message: ClusterResponse) -> None:
         """Deliver a response from the daemon to the request that is waiting for it."""
         _, response = self._waiting.get(message.request_id, (None, None))
         if response is not None and not response.done():
-            response.set_result(message.answer)
+            response.set_result(message.response)
 
     def on_connected(self) -> None:
         """Resend all pending requests to the daemon that has just connected."""

@@ -1,6 +1,6 @@
 """Find and stop OCF resources that were left running on this node (decision 0208).
 
-The daemon requests that with `Search`, for resources that should not be running here. After a resource host dies, its
+The daemon requests that with `FindRunningResource`, for resources that should not be running here. After a resource host dies, its
 successor does it unprompted, and reports these resources as stopping, so their groups cannot start elsewhere meanwhile.
 """
 
@@ -39,16 +39,16 @@ class StrayResourceCleaner:
         markers: StartMarkerStore,
         handles: HandlesClient,
         run_agent: AgentRunner,
-        report: Callable[[channel.Report], None],
+        report: Callable[[channel.ResourceHostReport], None],
     ) -> None:
         self._markers = markers
         self._handles = handles
         self._run_agent = run_agent
         self._report = report
-        self.stopping: dict[str, channel.State] = {}
+        self.stopping: dict[str, channel.StateReport] = {}
         """The state of each resource that a crashed resource host left running, until it has stopped."""
 
-    async def search(self, command: channel.Search) -> channel.ControlAnswer:
+    async def search(self, command: channel.FindRunningResource) -> channel.ControlResponse:
         """Probe an OCF resource, and return what is still active.
 
         Stop it if allowed and the cluster started it here.
@@ -59,11 +59,11 @@ class StrayResourceCleaner:
             if marker is not None and command.may_stop:
                 await self._stop(marker)
             elif spec is not None:
-                return channel.ControlAnswer(command.request_id, await self._run_agent(spec, "probe"))
+                return channel.ControlResponse(command.request_id, await self._run_agent(spec, "probe"))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             if marker is not None:
-                return channel.ControlAnswer(command.request_id, problem=safe_text(problem))
-        return channel.ControlAnswer(command.request_id, "")
+                return channel.ControlResponse(command.request_id, problem=safe_text(problem))
+        return channel.ControlResponse(command.request_id, "")
 
     async def _stop(self, marker: StartMarker) -> None:
         resource_id = marker.spec.resource_id
@@ -124,5 +124,5 @@ class StrayResourceCleaner:
         resource_id = marker.spec.resource_id
         shown = self.stopping.get(resource_id)
         if shown is None or (shown.state, shown.detail) != (state, detail):
-            self.stopping[resource_id] = channel.State(resource_id, marker.token, state, detail, boot_time_s())
+            self.stopping[resource_id] = channel.StateReport(resource_id, marker.token, state, detail, boot_time_s())
             self._report(self.stopping[resource_id])

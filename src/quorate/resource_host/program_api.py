@@ -9,7 +9,13 @@ from quorate.model.problems import error
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.wire.host_channel import FailureKind
-from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, error_response, json_response
+from quorate.wire.program_requests import (
+    NO_CONTENT_RESPONSE,
+    ProgramAnswer,
+    ProgramRequest,
+    error_response,
+    json_response,
+)
 
 FORWARDED_PATH_PREFIXES: Final = ("/v1/keys", "/v1/locks", "/v1/node-attributes/", "/v1/pacemaker-status")
 """The path prefixes that the daemon handles."""
@@ -53,7 +59,7 @@ class ProgramApi:
                 return await self._forward(instance, request)
             case method, path:
                 return error_response(404, error("program_path_unknown", method=method, path=path))
-        return DONE
+        return NO_CONTENT_RESPONSE
 
     def _state(self) -> dict[str, object]:
         instance = self._instance

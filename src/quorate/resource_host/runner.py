@@ -63,7 +63,7 @@ from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import LogLevel
 from quorate.wire import host_channel as channel
 from quorate.wire.handles import OtherHandle
-from quorate.wire.host_names import OWN_PREFIX
+from quorate.wire.host_names import DEDICATED_HOST_PREFIX
 from quorate.wire.lease_page import LeaseReader
 
 RESOURCE_CLOSE_TIMEOUT_S: Final = 5.0
@@ -99,7 +99,9 @@ class ResourceHostRunner:
         self._stopping = asyncio.Event()
         self._launcher = Launcher(settings.lease)
         self._type_limits: TypeLimits | None = None
-        if settings.name.startswith(OWN_PREFIX):  # after starting the helper, which must not inherit these limits
+        if settings.name.startswith(
+            DEDICATED_HOST_PREFIX
+        ):  # after starting the helper, which must not inherit these limits
             self._type_limits = TypeLimits(settings.socket.with_suffix(".group"))
         self._handles = HandlesClient(settings.name, settings.handles)
         self._watchdog_thread = WatchdogThread(
@@ -181,7 +183,7 @@ class ResourceHostRunner:
             release=PROTOCOL_RELEASE,
         )
 
-    def report(self, state: channel.State | channel.ReplicaReport) -> None:
+    def report(self, state: channel.StateReport | channel.ReplicaReport) -> None:
         """Send the state of a resource to every connected daemon."""
         self._server.broadcast(state)
 
@@ -275,7 +277,7 @@ class ResourceHostRunner:
         """After a freeze, terminate the resources that the sentinel has killed, so they are not reported as failed."""
         if self._lease is not None and (total_s := total_frozen_s()) != self._paused_s:
             self._paused_s = total_s
-            self._on_lease_expired(frozenset(self._instances) - self._lease.kept_resources())
+            self._on_lease_expired(frozenset(self._instances) - self._lease.resumed_resources())
 
     def release_locks(self, instance: Instance) -> None:
         """Release the locks that the programs of a resource have taken."""
@@ -286,10 +288,10 @@ class ResourceHostRunner:
         for end in self._cleanups[resource_id]:
             await end()
 
-    def _command(self, command: channel.Command, connection: CommandConnection) -> None:
+    def _command(self, command: channel.ResourceHostCommand, connection: CommandConnection) -> None:
         self.handle_resume()
         match command:
-            case channel.Inventory():
+            case channel.InventoryRequest():
                 connection.send(self.inventory())
             case channel.Open():
                 self._open(command)
@@ -299,15 +301,15 @@ class ResourceHostRunner:
                 self._prepare(command)
             case channel.ReplicaStep():
                 self._replica_step(command)
-            case channel.Search():
+            case channel.FindRunningResource():
                 self._search(command, connection)
-            case channel.RequestAnswer():
+            case channel.ClusterResponse():
                 self._requests.on_response(command)
-            case channel.Control(request_id, resource_id, verb, body):
+            case channel.ControlRequest(request_id, resource_id, verb, body):
                 instance = self._instances.get(resource_id)
                 if instance is None:
                     connection.send(
-                        channel.ControlAnswer(request_id, problem="the resource is not open in this resource host")
+                        channel.ControlResponse(request_id, problem="the resource is not open in this resource host")
                     )
                 else:
                     instance.control(request_id, verb, body, functools.partial(self._respond, connection, resource_id))
@@ -316,14 +318,14 @@ class ResourceHostRunner:
             case _ as unreachable:
                 assert_never(unreachable)
 
-    def _respond(self, connection: CommandConnection, resource_id: str, response: channel.ControlAnswer) -> None:
+    def _respond(self, connection: CommandConnection, resource_id: str, response: channel.ControlResponse) -> None:
         connection.send(self.known_secrets.mask_response(resource_id, response))
 
-    def _search(self, command: channel.Search, connection: CommandConnection) -> None:
+    def _search(self, command: channel.FindRunningResource, connection: CommandConnection) -> None:
         instance = self._instances.get(command.resource_id)
         runs = instance is not None and instance.resource.phase is not phases.Phase.OFFLINE
         if runs or command.resource_id in self._opening or not self._watchdog_thread.lease_is_valid():
-            connection.send(channel.ControlAnswer(command.request_id))
+            connection.send(channel.ControlResponse(command.request_id))
             return
 
         async def answer() -> None:
@@ -523,8 +525,8 @@ class ResourceHostRunner:
         task.add_done_callback(self._tasks.discard)
 
 
-def _waiting_state(command: channel.Online) -> channel.State:
-    return channel.State(
+def _waiting_state(command: channel.Online) -> channel.StateReport:
+    return channel.StateReport(
         resource_id=command.resource_id,
         token=command.token,
         state=channel.ReportedState.STARTING,

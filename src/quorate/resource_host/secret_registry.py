@@ -63,10 +63,10 @@ class SecretRegistry:
             text = mask.mask(text)
         return text
 
-    def mask_report(self, report: channel.Report) -> channel.Report:
+    def mask_report(self, report: channel.ResourceHostReport) -> channel.ResourceHostReport:
         """Return a report with its human-readable fields masked, and then truncated."""
         match report:
-            case channel.State():
+            case channel.StateReport():
                 return self._mask_state(report)
             case channel.InventoryReport():
                 return replace(report, states=tuple(map(self._mask_state, report.states)))
@@ -79,18 +79,18 @@ class SecretRegistry:
                 return replace(report, problem=hide(report.problem), details=details)
             case channel.CommandRefused():
                 return replace(report, detail=self._mask_and_truncate(report.resource_id, report.detail))
-            case channel.ControlAnswer() | channel.RequestToCluster():
+            case channel.ControlResponse() | channel.RequestToCluster():
                 return report  # a response does not name its resource (see `mask_response`); requests are data
             case _ as unreachable:
                 assert_never(unreachable)
 
-    def mask_response(self, resource_id: str, response: channel.ControlAnswer) -> channel.ControlAnswer:
+    def mask_response(self, resource_id: str, response: channel.ControlResponse) -> channel.ControlResponse:
         """Mask a resource's secrets in the error text and string body of a control operation's response."""
         hide = self.mask_of(resource_id).mask
         body = hide(response.body) if isinstance(response.body, str) else response.body
         return replace(response, body=body, problem=self._mask_and_truncate(resource_id, response.problem))
 
-    def _mask_state(self, state: channel.State) -> channel.State:
+    def _mask_state(self, state: channel.StateReport) -> channel.StateReport:
         hide = partial(self._mask_and_truncate, state.resource_id)
         check = state.check and replace(state.check, problem=hide(state.check.problem))
         found = hide(state.found, MAX_LOG_LENGTH)

@@ -17,7 +17,14 @@ from pathlib import Path
 from typing import Final
 
 from quorate.runtime.overriding import override
-from quorate.wire.host_channel import BadFrame, Command, InventoryReport, Report, command_decoder, encode
+from quorate.wire.host_channel import (
+    BadFrame,
+    InventoryReport,
+    ResourceHostCommand,
+    ResourceHostReport,
+    command_decoder,
+    encode,
+)
 
 MAX_WRITE_BUFFER_BYTES: Final = 4 << 20
 """The maximum write buffer size for one daemon.
@@ -57,7 +64,7 @@ class CommandConnection(asyncio.Protocol):
         for command in commands:
             self._server.on_command(command, self)
 
-    def send(self, report: Report) -> None:
+    def send(self, report: ResourceHostReport) -> None:
         """Send a report to this daemon. If the daemon is slow, the report is buffered."""
         if self._transport is None:
             return
@@ -82,9 +89,9 @@ class CommandServer:
     def __init__(
         self,
         inventory: Callable[[], InventoryReport],
-        on_command: Callable[[Command, CommandConnection], None],
+        on_command: Callable[[ResourceHostCommand, CommandConnection], None],
         on_connected: Callable[[], None],
-        mask_secrets: Callable[[Report], Report],
+        mask_secrets: Callable[[ResourceHostReport], ResourceHostReport],
     ) -> None:
         self.mask_secrets = mask_secrets
         self.inventory = inventory
@@ -116,12 +123,12 @@ class CommandServer:
         finally:
             os.umask(before)
 
-    def broadcast(self, report: Report) -> None:
+    def broadcast(self, report: ResourceHostReport) -> None:
         """Send a report to every connected daemon."""
         for connection in list(self.connections):
             connection.send(report)
 
-    def send_to_newest(self, report: Report) -> None:
+    def send_to_newest(self, report: ResourceHostReport) -> None:
         """Send a report to the daemon that connected last, if there is one."""
         if self.connections:
             next(reversed(self.connections)).send(report)

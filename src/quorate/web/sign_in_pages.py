@@ -14,7 +14,7 @@ from quorate.schema.users import SignInRequest
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.protection import csrf_token, is_same_origin, read_form
 from quorate.web.renderer import Renderer
-from quorate.wire.console_connection import bind_session, cookie_of
+from quorate.wire.console_connection import bind_session_to_address, cookie_of
 
 SESSION_COOKIE_NAME: Final = "__Host-quorate"
 
@@ -115,7 +115,7 @@ class SignInPages:
 def session_token(request: Request) -> str:
     """Return the browser's session token, or "" if it sent no cookie."""
     cookie = request.cookies.get(SESSION_COOKIE_NAME, "")
-    return bind_session(cookie, _address_of(request)) if cookie else ""
+    return bind_session_to_address(cookie, _address_of(request)) if cookie else ""
 
 
 def _address_of(request: Request) -> str:

@@ -1,7 +1,7 @@
 """Read and write a backup as a tar archive of three files.
 
 In order: `manifest.json` describes the backup and has the SHA-256 of `entries.jsonl`. `entries.jsonl` has one store key
-per line, with its value in base64. `COMPLETE` has the SHA-256 of the manifest, and marks the end.
+per line, with its value in base64. `END_MARKER_FILE` has the SHA-256 of the manifest, and marks the end.
 
 The whole archive is verified before its content is returned, and a truncated or modified one is rejected with the
 reason (DB-07). Only exactly this layout is read, because `tarfile` would also expand sparse files, which can be larger
@@ -18,25 +18,25 @@ from typing import Final
 from quorate.model.backup.archive import BACKUP_FORMAT_VERSION, Backup, BackupEntry, BackupManifest
 from quorate.model.base import CorruptData, Value, decode, encode
 
-MANIFEST: Final = "manifest.json"
-ENTRIES: Final = "entries.jsonl"
-COMPLETE: Final = "COMPLETE"
-MAX_ENTRIES: Final = 1_000_000
+MANIFEST_FILE: Final = "manifest.json"
+ENTRIES_FILE: Final = "entries.jsonl"
+END_MARKER_FILE: Final = "COMPLETE"
+MAX_BACKUP_ENTRIES: Final = 1_000_000
 """Maximum number of keys in a backup. A cluster with 10,000 groups has a few hundred thousand."""
 
 
-class _Form(Value, frozen=True, kw_only=True):
+class _FormatHeader(Value, frozen=True, kw_only=True):
     """The part of a manifest that is the same in every backup format."""
 
     format: int
 
 
-def entries_digest(lines: bytes) -> str:
+def sha256_hex(lines: bytes) -> str:
     """Return the SHA-256 of the content of a file, in hexadecimal."""
     return hashlib.sha256(lines).hexdigest()
 
 
-def entry_lines(entries: tuple[BackupEntry, ...]) -> bytes:
+def serialize_entries(entries: tuple[BackupEntry, ...]) -> bytes:
     """Serialize store entries as the content of `entries.jsonl`."""
     return b"".join(encode(entry) + b"\n" for entry in entries)
 
@@ -47,9 +47,9 @@ def write_archive(manifest: BackupManifest, lines: bytes) -> bytes:
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.PAX_FORMAT) as archive:
         for name, data in (
-            (MANIFEST, described),
-            (ENTRIES, lines),
-            (COMPLETE, entries_digest(described).encode() + b"\n"),
+            (MANIFEST_FILE, described),
+            (ENTRIES_FILE, lines),
+            (END_MARKER_FILE, sha256_hex(described).encode() + b"\n"),
         ):
             member = tarfile.TarInfo(name)
             member.size, member.mode = len(data), 0o600
@@ -60,28 +60,28 @@ def write_archive(manifest: BackupManifest, lines: bytes) -> bytes:
 def read_archive(data: bytes, where: str) -> Backup:
     """Parse and verify a backup archive. Raises CorruptData at the first fault, naming the archive as `where`."""
     files = _files(data, where)
-    mark = files.get(COMPLETE)
+    mark = files.get(END_MARKER_FILE)
     if mark is None:
         raise CorruptData(where, "its end mark is missing: it is incomplete, or not a backup")
-    described, lines = files.get(MANIFEST), files.get(ENTRIES)
+    described, lines = files.get(MANIFEST_FILE), files.get(ENTRIES_FILE)
     if described is None or lines is None:
-        raise CorruptData(where, f"{MANIFEST if described is None else ENTRIES} is missing")
-    if entries_digest(described).encode() != mark.strip():
-        raise CorruptData(where, f"{MANIFEST} does not match the end mark")
-    form = decode(described, _Form, f"{where}: {MANIFEST}").format
+        raise CorruptData(where, f"{MANIFEST_FILE if described is None else ENTRIES_FILE} is missing")
+    if sha256_hex(described).encode() != mark.strip():
+        raise CorruptData(where, f"{MANIFEST_FILE} does not match the end mark")
+    form = decode(described, _FormatHeader, f"{where}: {MANIFEST_FILE}").format
     if form > BACKUP_FORMAT_VERSION:
         raise CorruptData(
             where, f"it has format {form}, but this release reads only formats up to {BACKUP_FORMAT_VERSION}"
         )
-    manifest = decode(described, BackupManifest, f"{where}: {MANIFEST}")
-    if (len(lines), entries_digest(lines)) != (manifest.size_bytes, manifest.sha256):
-        raise CorruptData(where, f"{ENTRIES} does not match the checksum in the manifest")
+    manifest = decode(described, BackupManifest, f"{where}: {MANIFEST_FILE}")
+    if (len(lines), sha256_hex(lines)) != (manifest.size_bytes, manifest.sha256):
+        raise CorruptData(where, f"{ENTRIES_FILE} does not match the checksum in the manifest")
     found = lines.count(b"\n")
     if found != manifest.entries:
         raise CorruptData(where, f"it has {found} keys, but the manifest lists {manifest.entries}")
-    if found > MAX_ENTRIES:
-        raise CorruptData(where, f"it has {found} keys, but this release reads at most {MAX_ENTRIES}")
-    entries = tuple(decode(line, BackupEntry, f"{where}: {ENTRIES}") for line in io.BytesIO(lines))
+    if found > MAX_BACKUP_ENTRIES:
+        raise CorruptData(where, f"it has {found} keys, but this release reads at most {MAX_BACKUP_ENTRIES}")
+    entries = tuple(decode(line, BackupEntry, f"{where}: {ENTRIES_FILE}") for line in io.BytesIO(lines))
     return Backup(manifest=manifest, entries=entries)
 
 
@@ -89,7 +89,7 @@ def _files(data: bytes, where: str) -> dict[str, bytes]:
     """Files that a truncated archive lacks are omitted from the result."""
     found: dict[str, bytes] = {}
     at = 0
-    for name in (MANIFEST, ENTRIES, COMPLETE):
+    for name in (MANIFEST_FILE, ENTRIES_FILE, END_MARKER_FILE):
         start = at + tarfile.BLOCKSIZE
         header = data[at:start]
         if not header.strip(b"\0"):
@@ -105,5 +105,5 @@ def _files(data: bytes, where: str) -> dict[str, bytes]:
         found[name] = data[start : start + member.size]
         at = start + -(-member.size // tarfile.BLOCKSIZE) * tarfile.BLOCKSIZE
     if data[at:].strip(b"\0"):
-        raise CorruptData(where, f"there is more data after {COMPLETE}: it is not a backup")
+        raise CorruptData(where, f"there is more data after {END_MARKER_FILE}: it is not a backup")
     return found

@@ -15,14 +15,14 @@ from quorate.model.base import MutableState, Value, decode, encode
 from quorate.model.problems import Problem, error, quote_name
 from quorate.schema.configuration import Configuration
 
-MAX_DEPTH: Final = 10
+MAX_NESTING_DEPTH: Final = 10
 """Maximum nesting depth of maps and lists. A valid configuration has at most 7."""
-MAX_VALUES: Final = 150_000
-"""Maximum number of values in a file. A value with a long path is charged one extra per `PATH_CHARACTERS`."""
-PATH_CHARACTERS: Final = 200
+MAX_VALUES_PER_FILE: Final = 150_000
+"""Maximum number of values in a file. A value with a long path is charged one extra per `PATH_CHARACTERS_PER_VALUE`."""
+PATH_CHARACTERS_PER_VALUE: Final = 200
 MAX_FILE_PROBLEMS: Final = 50
 TAB: Final = "\t"
-LONG_LIST: Final = 90
+MAX_INLINE_LIST_LENGTH: Final = 90
 """Lists with more characters are written with one entry on each line."""
 
 _WORDS: Final[dict[str, object]] = {
@@ -34,7 +34,7 @@ _INTEGER: Final = re.compile(r"[-+]?(0|[1-9][0-9]{0,17})")
 _NUMBER: Final = re.compile(r"[-+]?(0|[1-9][0-9]{0,17})\.[0-9]{1,18}([eE][-+]?[0-9]{1,2})?")
 
 
-class FileContent(MutableState):
+class ParsedConfigurationFile(MutableState):
     """A parsed file: its data, the line of each value, and its problems."""
 
     data: dict[str, Any] = {}
@@ -56,18 +56,18 @@ class FileContent(MutableState):
         return f"line {line}: {path}" if line else path
 
 
-class _Open(MutableState):
+class _OpenContainer(MutableState):
     path: str
     items: dict[str, Any] | list[Any]
     key: str | None = None
     """The key whose value comes next."""
 
 
-def read_file(text: str) -> FileContent:
+def parse_configuration_file(text: str) -> ParsedConfigurationFile:
     """Parse a configuration file, collecting as many problems as possible."""
     from yaml import CSafeLoader, MarkedYAMLError, YAMLError, parse  # type: ignore[import-untyped]
 
-    content = FileContent()
+    content = ParsedConfigurationFile()
     reader = _Reader(content)
     try:
         for event in parse(text, CSafeLoader):
@@ -79,12 +79,12 @@ def read_file(text: str) -> FileContent:
         mark = fault.problem_mark if isinstance(fault, MarkedYAMLError) else None
         where = f"line {mark.line + 1}" if mark is not None else ""
         why = fault.problem if isinstance(fault, MarkedYAMLError) else str(fault).splitlines()[0]
-        content.problems += _tabs(text) or [error("file_not_yaml", where=where, problem=why)]
+        content.problems += _tab_indent_problems(text) or [error("file_not_yaml", where=where, problem=why)]
         content.is_whole = False
     return content
 
 
-def _tabs(text: str) -> list[Problem]:
+def _tab_indent_problems(text: str) -> list[Problem]:
     starts = enumerate((line[: len(line) - len(line.lstrip())] for line in text.splitlines()), 1)
     places = [f"line {number}, column {start.index(TAB) + 1}" for number, start in starts if TAB in start]
     return [error("file_has_tab", where=place) for place in places[:MAX_FILE_PROBLEMS]]
@@ -93,10 +93,10 @@ def _tabs(text: str) -> list[Problem]:
 class _Reader:
     """Builds the data of a file from the events of the YAML parser."""
 
-    def __init__(self, content: FileContent) -> None:
+    def __init__(self, content: ParsedConfigurationFile) -> None:
         self._content = content
         self._problems = content.problems
-        self._open: list[_Open] = []
+        self._open: list[_OpenContainer] = []
         self._documents = 0
         self._values = 0
         self.too_much = False
@@ -115,7 +115,7 @@ class _Reader:
                         error("file_feature_unsupported", where=f"line {line}", feature="several documents in one file")
                     )
             case "ScalarEvent":
-                self._add(event.value if event.style else _plain(event.value), event.value, line)
+                self._add(event.value if event.style else _resolve_plain_scalar(event.value), event.value, line)
             case "AliasEvent":
                 self._add(None, "", line)
             case "MappingStartEvent":
@@ -131,10 +131,10 @@ class _Reader:
         if self._open and isinstance(inner := self._open[-1].items, dict) and isinstance(items, dict):
             previous = inner.get(self._open[-1].key or "")
             items = previous if isinstance(previous, dict) else items  # duplicate key: merge, to validate both parts
-        self._open.append(_Open(self._add(items, None, line), items))
-        if len(self._open) > MAX_DEPTH:
+        self._open.append(_OpenContainer(self._add(items, None, line), items))
+        if len(self._open) > MAX_NESTING_DEPTH:
             self.too_much = True
-            self._problems.append(error("file_too_deep", where=f"line {line}", most=MAX_DEPTH))
+            self._problems.append(error("file_too_deep", where=f"line {line}", most=MAX_NESTING_DEPTH))
 
     def _add(self, value: object, name: str | None, line: int) -> str:
         """Add a value to the innermost map or list, or record it as the next key. Return its path."""
@@ -146,10 +146,10 @@ class _Reader:
             return ""
         inner = self._open[-1]
         if isinstance(inner.items, list) or inner.key is None:  # a key and its value count as one
-            self._values += 1 + len(inner.path) // PATH_CHARACTERS
-        if self._values > MAX_VALUES:
+            self._values += 1 + len(inner.path) // PATH_CHARACTERS_PER_VALUE
+        if self._values > MAX_VALUES_PER_FILE:
             self.too_much = True
-            self._problems.append(error("file_too_many_values", where=f"line {line}", most=MAX_VALUES))
+            self._problems.append(error("file_too_many_values", where=f"line {line}", most=MAX_VALUES_PER_FILE))
         if isinstance(inner.items, list):
             path = f"{inner.path}.{len(inner.items)}"
             inner.items.append(value)
@@ -172,7 +172,7 @@ class _Reader:
         return path
 
 
-def _plain(text: str) -> object:
+def _resolve_plain_scalar(text: str) -> object:
     if text in _WORDS:
         return _WORDS[text]
     if _INTEGER.fullmatch(text):
@@ -180,7 +180,7 @@ def _plain(text: str) -> object:
     return float(text) if _NUMBER.fullmatch(text) else text
 
 
-def write_file(configuration: Configuration, comments: Iterable[str] = ()) -> str:
+def serialize_configuration(configuration: Configuration, comments: Iterable[str] = ()) -> str:
     """Serialize a configuration as YAML. The output is deterministic."""
     from yaml import CSafeDumper, dump
 
@@ -188,7 +188,7 @@ def write_file(configuration: Configuration, comments: Iterable[str] = ()) -> st
         pass
 
     def write_list(dumper: Any, items: list[Any]) -> Any:  # noqa: ANN401 - the library has no types
-        is_short = sum(len(str(item)) + 2 for item in items) < LONG_LIST
+        is_short = sum(len(str(item)) + 2 for item in items) < MAX_INLINE_LIST_LENGTH
         return dumper.represent_sequence("tag:yaml.org,2002:seq", items, flow_style=is_short)
 
     Dumper.add_representer(list, write_list)

@@ -10,12 +10,12 @@ from typing import Final
 _START: Final = "\0quorate-browser/"
 
 
-def connection_name(address: str, port: int, number: int) -> str:
+def browser_socket_name(address: str, port: int, number: int) -> str:
     """Return the socket name for a connection from this browser address. `number` makes it unique."""
     return f"{_START}{address}/{port}/{number}"
 
 
-def bind_session(cookie: str, address: str) -> str:
+def bind_session_to_address(cookie: str, address: str) -> str:
     """Return the key by which the daemon identifies a browser session: the cookie and the client address.
 
     Browsers send a cookie to every port of a host, so another program on a node could obtain it. Binding it to the

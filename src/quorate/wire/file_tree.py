@@ -14,8 +14,8 @@ from quorate.model.backup.checkpoint import FileTree
 from quorate.model.backup.compression import decompress
 from quorate.model.base import CorruptData, decode, encode
 
-MAX_SIZE_BYTES: Final = 64 << 20
-MAX_OBJECTS: Final = 250_000
+MAX_TREE_BYTES: Final = 64 << 20
+MAX_JSON_OBJECTS: Final = 250_000
 """Maximum number of JSON objects in a tree. Each entry needs one, plus one for its xattrs."""
 
 
@@ -30,14 +30,14 @@ class TooManyFiles(ValueError):
 def pack_tree(tree: FileTree) -> bytes:
     """Serialize a file tree as compressed JSON. Raise TooManyFiles if it exceeds the size limits."""
     plain = encode(tree)
-    if len(plain) > MAX_SIZE_BYTES or _has_too_many(plain):
+    if len(plain) > MAX_TREE_BYTES or _has_too_many(plain):
         raise TooManyFiles("it has too many files, or they are too large")
     return zlib.compress(plain, 6)
 
 
 def unpack_tree(data: bytes, where: str) -> FileTree:
     """Parse and validate the output of `pack_tree`. Raises CorruptData."""
-    plain = decompress(data, MAX_SIZE_BYTES, where)
+    plain = decompress(data, MAX_TREE_BYTES, where)
     if _has_too_many(plain):
         raise CorruptData(where, "it has too many files")
     tree = decode(plain, FileTree, where)
@@ -47,7 +47,7 @@ def unpack_tree(data: bytes, where: str) -> FileTree:
 
 
 def _has_too_many(plain: bytes) -> bool:
-    return plain.count(b"{") > MAX_OBJECTS
+    return plain.count(b"{") > MAX_JSON_OBJECTS
 
 
 def _fault_of(tree: FileTree) -> str:

@@ -17,7 +17,7 @@ import json
 from dataclasses import asdict, dataclass
 from typing import Final
 
-LINE_LIMIT_BYTES: Final = 4096
+MAX_LINE_BYTES: Final = 4096
 """Maximum line length. The longest valid line has about 300 bytes."""
 
 
@@ -225,7 +225,7 @@ def decode(line: bytes) -> HandleMessage:
             raise BadHandleMessage(f"not a message: {value!r}")
 
 
-class LineSplitter:
+class HandleMessageDecoder:
     """Incrementally parses a byte stream into messages."""
 
     def __init__(self) -> None:
@@ -239,6 +239,6 @@ class LineSplitter:
     def feed(self, data: bytes) -> list[HandleMessage]:
         """Add received bytes and return the messages that are now complete. Raises BadHandleMessage."""
         *lines, self._rest = (self._rest + data).split(b"\n")
-        if len(self._rest) > LINE_LIMIT_BYTES:
+        if len(self._rest) > MAX_LINE_BYTES:
             raise BadHandleMessage("a line is too long")
         return [decode(line) for line in lines if line]

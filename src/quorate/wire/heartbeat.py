@@ -21,19 +21,19 @@ from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
 from quorate.core.network.sessions import Envelope
 from quorate.model.quorum.member_log import RaftLogPosition
 
-VERSION: Final = b"Q2"
+PROTOCOL_VERSION: Final = b"Q2"
 MAC_BYTES: Final = 16
-FRAME_LIMIT_BYTES: Final = 1400
+MAX_FRAME_BYTES: Final = 1400
 """Maximum size of a normal heartbeat datagram.
 
 It fits in one Ethernet frame, so heartbeats are never fragmented. With 64 nodes, a heartbeat takes about 1000 bytes."""
 
-HEAD_VALUES: Final = 6
+HEADER_FIELD_COUNT: Final = 6
 """Number of leading values in a datagram that differ between networks."""
-CACHE_SIZE: Final = 128
+CODEC_CACHE_SIZE: Final = 128
 """Size of the encode and decode caches. The same message is sent and received on every network."""
 
-INTEGER_BOUND: Final = 1 << 63
+INTEGER_UPPER_BOUND: Final = 1 << 63
 """Exclusive upper bound for integers in a datagram, which keeps arithmetic safe. Real values are far smaller."""
 
 _ENCODER: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False)
@@ -76,11 +76,11 @@ def encode_frame(frame: Frame, key: bytes, size: int = 0) -> bytes:
     bits = int(frame.acknowledges) | int(frame.can_wait) << 1 | int(frame.rests) << 3
     data = head.encode() + _encode_tail(frame.message, frame.seen_log, bits)
     if frame.large:
-        data = data.ljust(size - len(VERSION) - MAC_BYTES)
-    return VERSION + _mac(data, key) + data
+        data = data.ljust(size - len(PROTOCOL_VERSION) - MAC_BYTES)
+    return PROTOCOL_VERSION + _mac(data, key) + data
 
 
-@lru_cache(maxsize=CACHE_SIZE)
+@lru_cache(maxsize=CODEC_CACHE_SIZE)
 def _encode_tail(message: Message, seen_log: RaftLogPosition | None, bits: int) -> bytes:
     """Encode the tail of a datagram, which is the same on every network."""
     body: list[object] = [seen_log, message.sender.node, message.sender.incarnation, message.epoch, message.sent_at]
@@ -122,11 +122,11 @@ def decode_frame(datagram: bytes, key: bytes) -> Frame:
 
     Authentic datagrams are validated too, because machines that left the cluster may still have the key.
     """
-    start = len(VERSION) + MAC_BYTES
+    start = len(PROTOCOL_VERSION) + MAC_BYTES
     data = datagram[start:]
-    if datagram[: len(VERSION)] != VERSION:
+    if datagram[: len(PROTOCOL_VERSION)] != PROTOCOL_VERSION:
         raise BadDatagram("unknown version")
-    if not same_in_constant_time(datagram[len(VERSION) : start], _mac(data, key)):
+    if not same_in_constant_time(datagram[len(PROTOCOL_VERSION) : start], _mac(data, key)):
         raise BadDatagram("not authentic")
     try:
         return _frame(data.rstrip(b" "))
@@ -135,7 +135,7 @@ def decode_frame(datagram: bytes, key: bytes) -> Frame:
 
 
 def _frame(data: bytes) -> Frame:
-    *head, end = data.split(b",", HEAD_VALUES)
+    *head, end = data.split(b",", HEADER_FIELD_COUNT)
     session, to_session, counter = int(head[0].removeprefix(b"[")), int(head[1]), int(head[2])
     echo_sent_at, echo_held_us, path = float(head[3]), int(head[4]), int(head[5])
     _check_integers(session, to_session, counter, echo_held_us, path)
@@ -164,7 +164,7 @@ def _frame(data: bytes) -> Frame:
     )
 
 
-@lru_cache(maxsize=CACHE_SIZE)
+@lru_cache(maxsize=CODEC_CACHE_SIZE)
 def _decode_tail(end: bytes) -> tuple[Message, RaftLogPosition | None, int]:
     seen_log, node, incarnation, epoch, sent_at, kind, *rest = json.loads("[" + end.decode())
     _check_integers(node, epoch)
@@ -200,7 +200,7 @@ def _decode_tail(end: bytes) -> tuple[Message, RaftLogPosition | None, int]:
 
 def _check_integers(*values: object) -> None:
     for value in values:
-        if type(value) is not int or not 0 <= value < INTEGER_BOUND:  # `True` is an int, too
+        if type(value) is not int or not 0 <= value < INTEGER_UPPER_BOUND:  # `True` is an int, too
             raise TypeError("a whole number is expected")
 
 

@@ -1,12 +1,12 @@
 """The protocol between the daemon and a resource host.
 
-The daemon sends `Command`s, and the host sends `Report`s. Each message is JSON, tagged by the field `kind`, after a
+The daemon sends `ResourceHostCommand`s, and the host sends `ResourceHostReport`s. Each message is JSON, tagged by the field `kind`, after a
 4-byte big-endian length. A `Decoder` parses the stream.
 
 The host listens on `<run>/hosts/<name>.sock`, and the daemon connects. Every connection starts with the host's
 `InventoryReport`, so that a restarted daemon can adopt the running resources. Several connections may coexist, such as
-those of an exiting daemon and its successor. `State`, `CommandRefused` and `LogRecord` go to all of them. A
-`ControlAnswer` goes only to the one that sent the `Control`.
+those of an exiting daemon and its successor. `StateReport`, `CommandRefused` and `LogRecord` go to all of them. A
+`ControlResponse` goes only to the one that sent the `ControlRequest`.
 
 A command's `token` is a fencing token: the group's assignment number (design §5), which only increases. The host tracks
 the highest token per resource across all connections, and refuses lower ones.
@@ -32,7 +32,7 @@ else:
     Json = Any  # msgspec does not support an alias that refers to itself
 PropertyValue = None | bool | int | float | str | list[str | int | float | bool]
 
-FRAME_LIMIT_BYTES: Final = 1 << 20
+MAX_FRAME_BYTES: Final = 1 << 20
 """Maximum message size. The largest valid message, an inventory of a few hundred resources, has about 100 KB."""
 
 EXIT_DEADLOCK: Final = 75
@@ -177,7 +177,7 @@ class Adoption(msgspec.Struct, frozen=True):
     """
 
     number: int = 0
-    folder: str = ""
+    directory: str = ""
     given_up: tuple[str, ...] = ()
     generation: int = 0
 
@@ -232,7 +232,7 @@ class Close(_Message, frozen=True, tag="close"):
     """True if the resource was deleted from the cluster. The resource type is then notified."""
 
 
-class Control(_Message, frozen=True, tag="control"):
+class ControlRequest(_Message, frozen=True, tag="control"):
     """Tells the resource host to call a type-specific operation (`verb`) on a resource."""
 
     request_id: int
@@ -241,10 +241,10 @@ class Control(_Message, frozen=True, tag="control"):
     body: Json = None
 
 
-class Search(_Message, frozen=True, tag="search"):
+class FindRunningResource(_Message, frozen=True, tag="search"):
     """Tells the resource host to probe, with its OCF agent, a resource that should be offline here (decision 0208).
 
-    The body of the `ControlAnswer` says what still runs afterwards, or is None if the host cannot call the agent now.
+    The body of the `ControlResponse` says what still runs afterwards, or is None if the host cannot call the agent now.
     """
 
     request_id: int
@@ -261,26 +261,36 @@ class Prepare(_Message, frozen=True, tag="prepare"):
     resource_id: str
 
 
-class Inventory(_Message, frozen=True, tag="inventory"):
+class InventoryRequest(_Message, frozen=True, tag="inventory"):
     """Asks the resource host for the states of all its resources (an `InventoryReport`)."""
 
 
-class RequestAnswer(_Message, frozen=True, tag="request_answer"):
+class ClusterResponse(_Message, frozen=True, tag="request_answer"):
     """The daemon's response to a program's request that the resource host has forwarded (`RequestToCluster`).
 
-    `answer` is None if the host should retry soon, with the current fencing token.
+    `response` is None if the host should retry soon, with the current fencing token.
     """
 
     request_id: str
-    answer: ProgramAnswer | None
+    response: ProgramAnswer | None
 
 
-Command = (
-    Open | Online | ReplicaStep | Offline | Terminate | Close | Control | Search | Prepare | Inventory | RequestAnswer
+ResourceHostCommand = (
+    Open
+    | Online
+    | ReplicaStep
+    | Offline
+    | Terminate
+    | Close
+    | ControlRequest
+    | FindRunningResource
+    | Prepare
+    | InventoryRequest
+    | ClusterResponse
 )
 
 
-class State(_Message, frozen=True, tag="state"):
+class StateReport(_Message, frozen=True, tag="state"):
     """Reports the state of one resource to the daemon, on every change and on progress.
 
     `since_boot_s` is when the state began, in seconds since boot. `checkpoint` increases with each sign of progress in
@@ -345,8 +355,8 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
     """ID of the last request for which the replica has restarted, failed to restart, or begun a rebuild."""
 
 
-class ControlAnswer(_Message, frozen=True, tag="control_answer"):
-    """The resource host's result of a type-specific operation (`Control`). `problem` is empty on success."""
+class ControlResponse(_Message, frozen=True, tag="control_answer"):
+    """The resource host's result of a type-specific operation (`ControlRequest`). `problem` is empty on success."""
 
     request_id: int
     body: Json = None
@@ -362,7 +372,7 @@ class InventoryReport(_Message, frozen=True, tag="inventory_report"):
 
     host: str
     pid: int
-    states: tuple[State, ...]
+    states: tuple[StateReport, ...]
     highest_tokens: dict[str, int]
     locks: dict[str, list[str]] = {}
     """The locks that programs have taken, by resource."""
@@ -402,7 +412,9 @@ class RequestToCluster(_Message, frozen=True, tag="request_to_cluster"):
     request: ProgramRequest
 
 
-Report = State | ReplicaReport | ControlAnswer | InventoryReport | CommandRefused | LogRecord | RequestToCluster
+ResourceHostReport = (
+    StateReport | ReplicaReport | ControlResponse | InventoryReport | CommandRefused | LogRecord | RequestToCluster
+)
 
 _LENGTH = struct.Struct("!I")
 _ENCODER = msgspec.json.Encoder()
@@ -414,11 +426,11 @@ class BadFrame(Exception):
     """Raised if the peer violates the protocol. The connection must be closed; a new one may work."""
 
 
-def encode(message: Command | Report) -> bytes:
-    """Encode a message with its length prefix. Raises BadFrame if it exceeds FRAME_LIMIT_BYTES."""
+def encode(message: ResourceHostCommand | ResourceHostReport) -> bytes:
+    """Encode a message with its length prefix. Raises BadFrame if it exceeds MAX_FRAME_BYTES."""
     body = _ENCODER.encode(message)
-    if len(body) > FRAME_LIMIT_BYTES:
-        raise BadFrame(f"a message of {len(body)} bytes exceeds the limit of {FRAME_LIMIT_BYTES}")
+    if len(body) > MAX_FRAME_BYTES:
+        raise BadFrame(f"a message of {len(body)} bytes exceeds the limit of {MAX_FRAME_BYTES}")
     return _LENGTH.pack(len(body)) + body
 
 
@@ -435,8 +447,8 @@ class Decoder(Generic[Message]):
         messages: list[Message] = []
         while len(self._rest) >= _LENGTH.size:
             (length,) = _LENGTH.unpack_from(self._rest)
-            if length > FRAME_LIMIT_BYTES:
-                raise BadFrame(f"a frame of {length} bytes was announced, the limit is {FRAME_LIMIT_BYTES}")
+            if length > MAX_FRAME_BYTES:
+                raise BadFrame(f"a frame of {length} bytes was announced, the limit is {MAX_FRAME_BYTES}")
             end = _LENGTH.size + length
             if len(self._rest) < end:
                 break
@@ -448,11 +460,11 @@ class Decoder(Generic[Message]):
         return messages
 
 
-def command_decoder() -> Decoder[Command]:
+def command_decoder() -> Decoder[ResourceHostCommand]:
     """Return the decoder with which a resource host reads commands."""
-    return Decoder[Command](msgspec.json.Decoder(Command))
+    return Decoder[ResourceHostCommand](msgspec.json.Decoder(ResourceHostCommand))
 
 
-def report_decoder() -> Decoder[Report]:
+def report_decoder() -> Decoder[ResourceHostReport]:
     """Return the decoder with which the daemon reads reports."""
-    return Decoder[Report](msgspec.json.Decoder(Report))
+    return Decoder[ResourceHostReport](msgspec.json.Decoder(ResourceHostReport))

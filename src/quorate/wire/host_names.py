@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-OWN_PREFIX: Final = "own-"
+DEDICATED_HOST_PREFIX: Final = "own-"
 """Name prefix of a dedicated host: for one resource, or for the resources of a previous release."""
-PREVIOUS_PREFIX: Final = f"{OWN_PREFIX}former-"
+PREVIOUS_RELEASE_HOST_PREFIX: Final = f"{DEDICATED_HOST_PREFIX}former-"
 """Name prefix of a host that still runs a previous release, and keeps its running resources (decision 0194)."""

@@ -16,7 +16,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 
-VERSION: Final = 1
+TOKEN_FORMAT_VERSION: Final = 1
 SECRET_BYTES: Final = 16
 FINGERPRINT_BYTES: Final = 32
 MAX_ENDPOINTS: Final = 16
@@ -49,7 +49,7 @@ def encode_token(token: JoinToken) -> str:
     if len(token.secret) != SECRET_BYTES or len(token.fingerprint) != FINGERPRINT_BYTES:
         raise ValueError("secret or fingerprint of the wrong length")
     endpoints = token.endpoints[:MAX_ENDPOINTS]
-    parts = [struct.pack("!BB", VERSION, len(endpoints))]
+    parts = [struct.pack("!BB", TOKEN_FORMAT_VERSION, len(endpoints))]
     for host, port in endpoints:
         packed = ipaddress.ip_address(host).packed
         parts.append(struct.pack("!B", len(packed)) + packed + struct.pack("!H", port))
@@ -70,8 +70,8 @@ def decode_token(token_text: str) -> JoinToken:
     body, checksum = raw[:-4], raw[-4:]
     if struct.pack("!I", zlib.crc32(body)) != checksum:
         raise BadToken("it is incomplete or has a typing error: its checksum does not match")
-    if body[0] != VERSION:
-        raise BadToken(f"it has version {body[0]}, but this release reads version {VERSION}")
+    if body[0] != TOKEN_FORMAT_VERSION:
+        raise BadToken(f"it has version {body[0]}, but this release reads version {TOKEN_FORMAT_VERSION}")
     try:
         return _parse(body)
     except (struct.error, ValueError, IndexError) as problem:

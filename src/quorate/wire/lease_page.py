@@ -21,9 +21,9 @@ from pathlib import Path
 from typing import Final
 
 MAGIC: Final = b"QLEASE\x00\x00"
-VERSION: Final = 2
+PAGE_FORMAT_VERSION: Final = 2
 PAGE_BYTES: Final = 256
-ADDRESS_LIFETIME_S: Final = 10.0
+ADDRESS_GRACE_PERIOD_S: Final = 10.0
 """Seconds after lease expiry until the kernel removes a virtual IP that was not renewed."""
 
 _HEADER = struct.Struct("<8sQ")
@@ -73,7 +73,7 @@ def address_lifetime_s(lease_left_s: float) -> float:
 
     The address must survive a stall of the machine that ends within the lease.
     """
-    return ADDRESS_LIFETIME_S + lease_left_s
+    return ADDRESS_GRACE_PERIOD_S + lease_left_s
 
 
 def _slot(sequence: int, lease: Lease) -> bytes:
@@ -116,7 +116,7 @@ class LeaseWriter:
             self._page = mmap.mmap(descriptor, PAGE_BYTES)
         finally:
             os.close(descriptor)
-        _HEADER.pack_into(self._page, 0, MAGIC, VERSION)
+        _HEADER.pack_into(self._page, 0, MAGIC, PAGE_FORMAT_VERSION)
         slots = [_read_slot(self._page, offset) for offset in _SLOT_OFFSETS]
         sequences = [slot[0] if slot is not None else 0 for slot in slots]
         self._sequence, self._lease = _newest(self._page)
@@ -161,15 +161,15 @@ class LeaseReader:
         finally:
             os.close(descriptor)
         magic, version = _HEADER.unpack_from(self._page, 0)
-        if magic != MAGIC or version != VERSION:
-            raise BadLeasePage(f"{path} is not a lease page of version {VERSION}")
+        if magic != MAGIC or version != PAGE_FORMAT_VERSION:
+            raise BadLeasePage(f"{path} is not a lease page of version {PAGE_FORMAT_VERSION}")
         self._kept = _kept_path(path)
 
     def read(self) -> Lease:
         """Return the newest valid lease in the page, or NO_LEASE if none was ever written."""
         return _newest(self._page)[1]
 
-    def kept_resources(self) -> frozenset[str]:
+    def resumed_resources(self) -> frozenset[str]:
         """Return the ids of the resources that were frozen, not killed, when the lease last expired."""
         try:
             return frozenset(self._kept.read_text().split())

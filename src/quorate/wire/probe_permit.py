@@ -16,11 +16,11 @@ from collections.abc import Iterable
 from typing import Final
 
 MAGIC: Final = b"QP"
-KEY_BYTES: Final = 32
-RANDOM_BYTES: Final = 16
+MAC_KEY_BYTES: Final = 32
+NONCE_BYTES: Final = 16
 MAC_BYTES: Final = 16
-PERMIT_BYTES: Final = len(MAGIC) + RANDOM_BYTES + MAC_BYTES
-REPLY_BYTES: Final = 21
+PERMIT_BYTES: Final = len(MAGIC) + NONCE_BYTES + MAC_BYTES
+ECHO_PAYLOAD_BYTES: Final = 21
 """Number of bytes after the permit that are echoed."""
 
 
@@ -29,14 +29,14 @@ def create_permit(random: bytes, key: bytes) -> bytes:
     return MAGIC + random + _mac(random, key)
 
 
-def reply_to(datagram: bytes, keys: Iterable[bytes]) -> bytes:
+def probe_reply(datagram: bytes, keys: Iterable[bytes]) -> bytes:
     """Return the payload to echo for a connectivity probe, or b"" if the datagram has no valid permit token."""
-    if datagram[: len(MAGIC)] != MAGIC or len(datagram) < PERMIT_BYTES + REPLY_BYTES:
+    if datagram[: len(MAGIC)] != MAGIC or len(datagram) < PERMIT_BYTES + ECHO_PAYLOAD_BYTES:
         return b""
-    random, mac = datagram[len(MAGIC) : len(MAGIC) + RANDOM_BYTES], datagram[len(MAGIC) + RANDOM_BYTES : PERMIT_BYTES]
+    random, mac = datagram[len(MAGIC) : len(MAGIC) + NONCE_BYTES], datagram[len(MAGIC) + NONCE_BYTES : PERMIT_BYTES]
     if not any(same_in_constant_time(mac, _mac(random, key)) for key in keys):
         return b""
-    return datagram[PERMIT_BYTES : PERMIT_BYTES + REPLY_BYTES]
+    return datagram[PERMIT_BYTES : PERMIT_BYTES + ECHO_PAYLOAD_BYTES]
 
 
 def _mac(random: bytes, key: bytes) -> bytes:

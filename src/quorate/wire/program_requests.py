@@ -43,12 +43,12 @@ class ProgramAnswer(msgspec.Struct, frozen=True, kw_only=True):
     version: str = ""
 
 
-DISKS = "/v1/disks"
+DISK_CLAIM_PATH = "/v1/disks"
 """The path with which a resource host claims disks, sending their UUIDs as JSON. Programs cannot use it.
 
 Status 423 means that another resource or the quorum has one of them."""
 
-DONE = ProgramAnswer(status=204)
+NO_CONTENT_RESPONSE = ProgramAnswer(status=204)
 """The empty success response."""
 
 

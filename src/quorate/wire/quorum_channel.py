@@ -12,8 +12,8 @@ from typing import Final, Literal, TypedDict
 from quorate.model.base import Value
 from quorate.model.base import encode as as_json
 
-LINE_LIMIT_BYTES: Final = 1 << 16
-DATA_DIRECTORY: Final = "{data}"
+MAX_LINE_BYTES: Final = 1 << 16
+DATA_DIRECTORY_PLACEHOLDER: Final = "{data}"
 """Placeholder in a command line for the etcd member's data directory, which only the storage process knows."""
 
 
@@ -33,7 +33,7 @@ class StorageOrder(Value, frozen=True, kw_only=True, omit_defaults=False):
     known: bool
     """True if this cluster has used the storage before."""
     argv: tuple[str, ...]
-    """The member's command line, with `DATA_DIRECTORY` in place of its data directory."""
+    """The member's command line, with `DATA_DIRECTORY_PLACEHOLDER` in place of its data directory."""
     term: int = 0
     index: int = 0
     """With `term`, the member's last log entry, as far as the daemon knows."""
@@ -60,7 +60,7 @@ class StorageProcessStatus(Value, frozen=True, kw_only=True, omit_defaults=False
     remedy: str = ""
 
 
-class StatusChanges(TypedDict, total=False):
+class StorageStatusUpdate(TypedDict, total=False):
     """New values for fields of `StorageProcessStatus`."""
 
     controls_storage: bool

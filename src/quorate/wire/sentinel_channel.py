@@ -20,7 +20,7 @@ from quorate.model.quorum.member_log import RaftLogPosition
 
 PEER_CACHE_SIZE = 128
 """Size of the cache of serialized per-peer report entries. An idle peer's entry rarely changes."""
-LINE_LIMIT_BYTES: Final = 1 << 20
+MAX_LINE_BYTES: Final = 1 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +85,7 @@ class HeartbeatKeys:
     """Tells the sentinel that the heartbeat key file has changed."""
 
 
-QUORUM_STORAGE: Final = "quorum"
+QUORUM_STORAGE_PROCESS: Final = "quorum"
 """Name of the process that controls the quorum storage and runs the etcd member on it."""
 
 
@@ -370,7 +370,7 @@ class LineDecoder:
     def feed(self, data: bytes) -> list[ToSentinel | ToDaemon]:
         """Add received bytes and return the messages that are now complete. Raises BadLine."""
         self._rest += data
-        if len(self._rest) > LINE_LIMIT_BYTES:
+        if len(self._rest) > MAX_LINE_BYTES:
             raise BadLine("a line is too long")
         *lines, self._rest = self._rest.split(b"\n")
         return [decode(line) for line in lines]

@@ -41,7 +41,7 @@ from quorate.schema.changes import PropertyChange
 from quorate.schema.group_sets import GroupSetRequest
 from quorate.schema.groups import NewGroup
 from quorate.schema.resources import ResourceChange
-from quorate.wire.backup_archive import entries_digest, entry_lines, read_archive, write_archive
+from quorate.wire.backup_archive import read_archive, serialize_entries, sha256_hex, write_archive
 
 MEMBERSHIP_KEYS = (
     keys.COORDINATOR,
@@ -327,8 +327,8 @@ async def test_restore_in_another_cluster_finds_nodes_by_name_or_by_the_given_ma
 def elsewhere(archive: bytes) -> bytes:
     """Return the backup as if it came from another cluster."""
     backup = read_archive(archive, "it")
-    lines = entry_lines(backup.entries)
-    manifest = replace(backup.manifest, cluster_id="another", sha256=entries_digest(lines))
+    lines = serialize_entries(backup.entries)
+    manifest = replace(backup.manifest, cluster_id="another", sha256=sha256_hex(lines))
     return write_archive(manifest, lines)
 
 
@@ -385,9 +385,9 @@ async def test_restore_refuses_a_damaged_incomplete_older_or_newer_backup(world:
     assert await refused(world, b"x" * 2000) == {"backup_damaged"}
     backup = read_archive(await kept(world), "it")
     bad = tuple(BackupEntry(key=e.key, value=b"{" if e.key == keys.SPEC_CLUSTER else e.value) for e in backup.entries)
-    lines = entry_lines(bad)
+    lines = serialize_entries(bad)
     for level, code in ((99, "backup_newer"), (1, "backup_older")):
-        manifest = replace(backup.manifest, size_bytes=len(lines), sha256=entries_digest(lines), functional_level=level)
+        manifest = replace(backup.manifest, size_bytes=len(lines), sha256=sha256_hex(lines), functional_level=level)
         archive = write_archive(manifest, lines)
         assert await refused(world, archive) == {"backup_damaged", "backup_without_cluster", code}
 
@@ -396,7 +396,7 @@ async def test_backup_with_the_level_of_version_1_0_0_is_never_too_old(world: No
     """docs/reference/compatibility.md promises that, also when nodes of that release can no longer join."""
     await alone(world)
     backup = read_archive(await kept(world), "it")
-    archive = write_archive(replace(backup.manifest, functional_level=3), entry_lines(backup.entries))
+    archive = write_archive(replace(backup.manifest, functional_level=3), serialize_entries(backup.entries))
     assert "backup_older" not in {one.code for one in (await put_back(world, archive, preview=True)).problems}
 
 
@@ -406,8 +406,8 @@ def with_records(archive: bytes, *records: tuple[str, Value | bytes]) -> bytes:
     values = {entry.key: entry.value for entry in backup.entries}
     values |= {key: record if isinstance(record, bytes) else encode(record) for key, record in records}
     entries = tuple(BackupEntry(key=key, value=values[key]) for key in sorted(values))
-    lines = entry_lines(entries)
-    manifest = replace(backup.manifest, entries=len(entries), size_bytes=len(lines), sha256=entries_digest(lines))
+    lines = serialize_entries(entries)
+    manifest = replace(backup.manifest, entries=len(entries), size_bytes=len(lines), sha256=sha256_hex(lines))
     return write_archive(manifest, lines)
 
 

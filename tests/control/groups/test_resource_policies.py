@@ -89,7 +89,7 @@ class Owner:
         self.run = GroupController(world.group_id("web"))
         self.now = 0.0
 
-    def hears(self, state: channel.State) -> None:
+    def hears(self, state: channel.StateReport) -> None:
         """Process what a resource host reports."""
         self.run.record_state(state.resource_id, state.state.value, state.detail, flags_from_report(state))
 
@@ -113,8 +113,8 @@ class Owner:
         return reported
 
 
-def said(resource: str, word: str, detail: str = "", failure: channel.FailureKind | None = None) -> channel.State:
-    return channel.State(resource, 1, channel.ReportedState(word), detail, 1.0, failure=failure)
+def said(resource: str, word: str, detail: str = "", failure: channel.FailureKind | None = None) -> channel.StateReport:
+    return channel.StateReport(resource, 1, channel.ReportedState(word), detail, 1.0, failure=failure)
 
 
 async def test_late_retries_may_come_sooner_than_the_end_of_the_restart_period(world: NodeInMemory) -> None:

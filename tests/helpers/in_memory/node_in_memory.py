@@ -56,7 +56,7 @@ from quorate.schema.probes import MachineProbeResults, ProbePlan
 from quorate.schema.support import MachineDescription
 from quorate.schema.validation import MachineInventory
 from quorate.telemetry import Measurements
-from quorate.wire.host_channel import ControlAnswer, Json
+from quorate.wire.host_channel import ControlResponse, Json
 
 
 @dataclass
@@ -77,7 +77,7 @@ class NodeInMemory:
     alert_sender: MemoryAlertSender = field(default_factory=MemoryAlertSender)
     checks: dict[str, tuple[NodeCheck, ...]] = field(default_factory=dict)
     """What the resource types answer if they are asked about this node."""
-    control_answers: list[ControlAnswer] = field(default_factory=list)
+    control_answers: list[ControlResponse] = field(default_factory=list)
     """What the resources of this node answer to the next operations of their types."""
     controlled: list[tuple[str, str, Json]] = field(default_factory=list)
     statuses: MachineInventory = field(default_factory=lambda: MachineInventory(host_name=""))
@@ -142,9 +142,11 @@ class NodeInMemory:
     async def check_node(self, request: PreflightRequest) -> PreflightResult | None:
         return PreflightResult(checks=self.checks.get(request.type, ()))
 
-    async def control(self, resource: str, verb: str, body: Json) -> ControlAnswer:
+    async def control(self, resource: str, verb: str, body: Json) -> ControlResponse:
         self.controlled.append((resource, verb, body))
-        return self.control_answers.pop(0) if self.control_answers else ControlAnswer(0, problem="it is not open here")
+        return (
+            self.control_answers.pop(0) if self.control_answers else ControlResponse(0, problem="it is not open here")
+        )
 
     async def machine_facts(self, wait_s: float) -> MachineInventory:
         return replace(self.statuses, host_name=f"node{self.node}", cluster="alpha", wall_time_s=self.now_s)

@@ -25,7 +25,7 @@ from quorate.sdk.memory import (
     World,
 )
 from quorate.sdk.resource_type import LogLevel
-from quorate.wire.host_channel import ReplicaReport, ReportedState, State
+from quorate.wire.host_channel import ReplicaReport, ReportedState, StateReport
 
 
 class QuietHost(ResourceHost):
@@ -37,7 +37,7 @@ class QuietHost(ResourceHost):
         self.known_secrets = SecretRegistry()
         self.secret_keys = secret_keys or encryption.read_keyring_text("")
         self.processes = MemoryProcesses(World())
-        self.reports: list[State] = []
+        self.reports: list[StateReport] = []
         self.replicas: list[ReplicaReport] = []
         self.replica_directory = Path("/nowhere")
         self.start_notes = StartMarkerStore(Path("/nowhere"), Path("/nowhere"), "quiet")
@@ -49,7 +49,7 @@ class QuietHost(ResourceHost):
         return [report.state for report in self.reports]
 
     @override
-    def report(self, state: State | ReplicaReport) -> None:
+    def report(self, state: StateReport | ReplicaReport) -> None:
         if isinstance(state, ReplicaReport):
             self.replicas.append(state)
         else:

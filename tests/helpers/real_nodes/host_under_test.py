@@ -20,25 +20,25 @@ from own_user import OWN_USER
 from quorate.adapters.program_cgroups import Controller, LimitsUnavailable, find_controllers
 from quorate.model.resources.properties import PropertyValue
 from quorate.runtime.own_programs import python_module_argv
-from quorate.wire.handles import Answer, Handle, LineSplitter, Register, Release
+from quorate.wire.handles import Answer, Handle, HandleMessageDecoder, Register, Release
 from quorate.wire.handles import encode as encode_handle
 from quorate.wire.host_channel import (
-    Command,
+    ClusterResponse,
     CommandRefused,
-    Control,
-    ControlAnswer,
+    ControlRequest,
+    ControlResponse,
     InventoryReport,
     Online,
     Open,
-    Report,
     ReportedState,
-    RequestAnswer,
     RequestToCluster,
-    State,
+    ResourceHostCommand,
+    ResourceHostReport,
+    StateReport,
     encode,
     report_decoder,
 )
-from quorate.wire.program_requests import DISKS, DONE
+from quorate.wire.program_requests import DISK_CLAIM_PATH, NO_CONTENT_RESPONSE
 
 WAIT_S = 60.0
 _TIMER = 1_000_000
@@ -89,24 +89,24 @@ class ServiceEnd:
                     raise
                 time.sleep(0.01)
         self._decoder = report_decoder()
-        self._pending: list[Report] = []
-        self.seen: list[Report] = []
+        self._pending: list[ResourceHostReport] = []
+        self.seen: list[ResourceHostReport] = []
         first = self.until(lambda _: True)
         assert isinstance(first, InventoryReport), "the first message of a connection is the inventory"
         self.inventory = first
 
-    def send(self, *commands: Command) -> None:
+    def send(self, *commands: ResourceHostCommand) -> None:
         self._socket.sendall(b"".join(encode(command) for command in commands))
 
-    def until(self, wanted: Callable[[Report], bool], wait_s: float = WAIT_S) -> Report:
+    def until(self, wanted: Callable[[ResourceHostReport], bool], wait_s: float = WAIT_S) -> ResourceHostReport:
         """Return the next report that `wanted` accepts."""
         deadline_s = time.monotonic() + wait_s
         while True:
             while self._pending:
                 report = self._pending.pop(0)
                 self.seen.append(report)
-                if isinstance(report, RequestToCluster) and report.request.path == DISKS:
-                    self.send(RequestAnswer(report.request_id, DONE))  # no other resource has a disk
+                if isinstance(report, RequestToCluster) and report.request.path == DISK_CLAIM_PATH:
+                    self.send(ClusterResponse(report.request_id, NO_CONTENT_RESPONSE))  # no other resource has a disk
                 if wanted(report):
                     return report
             self._socket.settimeout(max(deadline_s - time.monotonic(), 0.001))
@@ -118,12 +118,14 @@ class ServiceEnd:
                 raise ConnectionResetError(f"the host has closed; seen: {self.seen}")
             self._pending += self._decoder.feed(data)
 
-    def state(self, state: ReportedState, resource_id: str = "r", wait_s: float = WAIT_S) -> State:
+    def state(self, state: ReportedState, resource_id: str = "r", wait_s: float = WAIT_S) -> StateReport:
         found = self.until(
-            lambda report: isinstance(report, State) and report.resource_id == resource_id and report.state is state,
+            lambda report: (
+                isinstance(report, StateReport) and report.resource_id == resource_id and report.state is state
+            ),
             wait_s,
         )
-        assert isinstance(found, State)
+        assert isinstance(found, StateReport)
         return found
 
     def refusal(self) -> CommandRefused:
@@ -131,16 +133,16 @@ class ServiceEnd:
         assert isinstance(found, CommandRefused)
         return found
 
-    def answer(self, request_id: int) -> ControlAnswer:
-        found = self.until(lambda report: isinstance(report, ControlAnswer) and report.request_id == request_id)
-        assert isinstance(found, ControlAnswer)
+    def answer(self, request_id: int) -> ControlResponse:
+        found = self.until(lambda report: isinstance(report, ControlResponse) and report.request_id == request_id)
+        assert isinstance(found, ControlResponse)
         return found
 
     def pass_time(self, seconds: float) -> None:
         """Wait for a timer of the host. Then the host has run all its earlier timers, however slow the machine is."""
         self.send(open_misbehaving("WellBehaved", "timer"))
-        self.until(lambda report: isinstance(report, State) and report.resource_id == "timer")
-        self.send(Control(_TIMER, "timer", "wait", seconds))
+        self.until(lambda report: isinstance(report, StateReport) and report.resource_id == "timer")
+        self.send(ControlRequest(_TIMER, "timer", "wait", seconds))
         assert not self.answer(_TIMER).problem
         self.seen[:] = [report for report in self.seen if getattr(report, "resource_id", "") != "timer"]
 
@@ -196,7 +198,7 @@ class SentinelEnd:
     def _serve(self) -> None:
         with self._listener:
             connection, _ = self._listener.accept()
-        splitter = LineSplitter()
+        splitter = HandleMessageDecoder()
         with connection, contextlib.suppress(ConnectionError):  # the host may end at any time
             while data := connection.recv(4096):
                 for message in splitter.feed(data):
@@ -216,7 +218,7 @@ def open_program(command_line: str, resource_id: str = "r", **times: int) -> Ope
     return Open(resource_id, "generic_application", "a program", properties, **times)  # type: ignore[arg-type]
 
 
-def bring_online(service: ServiceEnd, spec: Open, token: int = 1) -> State:
+def bring_online(service: ServiceEnd, spec: Open, token: int = 1) -> StateReport:
     service.send(spec, Online(spec.resource_id, token))
     return service.state(ReportedState.ONLINE, spec.resource_id)
 

@@ -88,7 +88,7 @@ def test_other_groups_are_killed_and_the_resource_host_learns_which_go_on(node: 
     assert (node.settle(), node.is_frozen) == ({"a"}, True)
     assert node.alive() == {"a"}
     node.freezer.resume(boot_time_s() + NEVER_S)
-    assert (node.is_frozen, node.freezer.deadline(), set(node.page.kept_resources())) == (False, None, {"a-program"})
+    assert (node.is_frozen, node.freezer.deadline(), set(node.page.resumed_resources())) == (False, None, {"a-program"})
     assert node.page.read().suspended_s > 0.0
 
 

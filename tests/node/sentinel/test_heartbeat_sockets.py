@@ -13,8 +13,8 @@ from real_nodes.real_processes import close_sockets, turn_until
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
 from quorate.core.network.sessions import Envelope
 from quorate.node.sentinel.heartbeat_sockets import LOOPBACK_MTU, MAX_DATAGRAMS_PER_READ, HeartbeatSockets
-from quorate.wire.heartbeat import FRAME_LIMIT_BYTES, Frame, decode_frame, encode_frame
-from quorate.wire.probe_permit import RANDOM_BYTES, REPLY_BYTES, create_permit
+from quorate.wire.heartbeat import MAX_FRAME_BYTES, Frame, decode_frame, encode_frame
+from quorate.wire.probe_permit import ECHO_PAYLOAD_BYTES, NONCE_BYTES, create_permit
 
 KEY = b"k" * 32
 ADDRESSES = {
@@ -88,16 +88,16 @@ def test_each_question_gets_one_answer_at_the_address_that_sent_it(selector: sel
         asks(77)
         one.sockets.send(2, "a", answer(77, 1, 3))
         one.sockets.send(2, "a", answer(77, 1, 4))  # no question is open
-        assert decode_frame(copy.recv(FRAME_LIMIT_BYTES), KEY) == answer(77, 1, 3)
+        assert decode_frame(copy.recv(MAX_FRAME_BYTES), KEY) == answer(77, 1, 3)
         copy.setblocking(False)
         with pytest.raises(BlockingIOError):
-            copy.recv(FRAME_LIMIT_BYTES)
+            copy.recv(MAX_FRAME_BYTES)
 
 
 def test_machine_with_a_permit_gets_its_own_bytes_back(selector: selectors.BaseSelector, port: int) -> None:
     """So a machine without a heartbeat key finds out if its packets arrive. Nobody else gets an answer."""
-    one, own = Node(1, port, selector), bytes(range(REPLY_BYTES))
-    permit, foreign = (create_permit(b"r" * RANDOM_BYTES, key) for key in (KEY, b"x" * 32))
+    one, own = Node(1, port, selector), bytes(range(ECHO_PAYLOAD_BYTES))
+    permit, foreign = (create_permit(b"r" * NONCE_BYTES, key) for key in (KEY, b"x" * 32))
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as machine:
         machine.bind(("127.88.40.9", 0))
         machine.setblocking(False)
@@ -107,7 +107,7 @@ def test_machine_with_a_permit_gets_its_own_bytes_back(selector: selectors.BaseS
 
         def has_answer() -> bool:
             with contextlib.suppress(BlockingIOError):
-                answers.append(machine.recv(FRAME_LIMIT_BYTES))
+                answers.append(machine.recv(MAX_FRAME_BYTES))
             return bool(answers)
 
         turn_until(selector, has_answer)
@@ -256,7 +256,7 @@ def test_a_large_datagram_fills_the_largest_packet_of_its_network(selector: sele
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as peer:
         peer.bind((ADDRESSES[2]["a"], port))
         one.sockets.send(2, "a", beat(1, 1, large=True))
-        assert len(peer.recv(1 << 16)) == FRAME_LIMIT_BYTES, "nothing is known of an address that no interface has"
+        assert len(peer.recv(1 << 16)) == MAX_FRAME_BYTES, "nothing is known of an address that no interface has"
         one.sockets.set_addresses({1: {"a": "127.0.0.1"}, 2: ADDRESSES[2]})
         one.sockets.send(2, "a", beat(1, 2, large=True))
         assert len(peer.recv(1 << 16)) == LOOPBACK_MTU - 28

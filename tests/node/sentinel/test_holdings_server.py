@@ -17,7 +17,7 @@ from quorate.adapters.process.proc import process_state, start_time_ticks
 from quorate.node.sentinel.handles import HandleRegistry
 from quorate.node.sentinel.handles_server import HandlesServer, OrphanCleanupError
 from quorate.node.sentinel.processes import HOST_PROCESS_PREFIX, ChildProcess, ChildProcessTable
-from quorate.wire.handles import Answer, LineSplitter, OtherHandle, ProcessHandle, Register, Release, encode
+from quorate.wire.handles import Answer, HandleMessageDecoder, OtherHandle, ProcessHandle, Register, Release, encode
 
 BOOT = "boot-1"
 
@@ -65,7 +65,7 @@ class ServerUnderTest:
     def ask(self, *requests: Register | Release) -> list[Answer]:
         connection = self.connection or self.connect()
         connection.sendall(b"".join(map(encode, requests)))
-        splitter, answers = LineSplitter(), list[Answer]()
+        splitter, answers = HandleMessageDecoder(), list[Answer]()
 
         def answered() -> bool:
             with suppress(BlockingIOError):

@@ -14,7 +14,7 @@ from quorate.core.authority.timings import PROFILES, LeaseTimes
 from quorate.core.network.paths import PathState
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.wire.sentinel_channel import (
-    LINE_LIMIT_BYTES,
+    MAX_LINE_BYTES,
     BadLine,
     CarryOutDrill,
     CopyState,
@@ -200,6 +200,6 @@ def test_random_bytes_cause_no_other_error_than_an_invalid_line(data: bytes) -> 
 
 def test_line_without_an_end_is_refused_when_it_is_longer_than_the_limit() -> None:
     lines = LineDecoder()
-    lines.feed(b"x" * LINE_LIMIT_BYTES)
+    lines.feed(b"x" * MAX_LINE_BYTES)
     with pytest.raises(BadLine, match="too long"):
         lines.feed(b"x")

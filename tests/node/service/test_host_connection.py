@@ -25,11 +25,11 @@ OTHER = ResourceSpec(id="77aa00bb-db", name="db", type="generic_application", gr
 T = TypeVar("T")
 
 
-def state(resource: str, word: str, detail: str = "") -> channel.State:
-    return channel.State(resource, 1, channel.ReportedState(word), detail, 1.0)
+def state(resource: str, word: str, detail: str = "") -> channel.StateReport:
+    return channel.StateReport(resource, 1, channel.ReportedState(word), detail, 1.0)
 
 
-def inventory(*states: channel.State) -> channel.InventoryReport:
+def inventory(*states: channel.StateReport) -> channel.InventoryReport:
     return channel.InventoryReport(SHARED_HOST_NAME, 1, states, {})
 
 
@@ -38,7 +38,7 @@ class Host:
 
     def __init__(self, directory: Path) -> None:
         self.path = directory / f"{SHARED_HOST_NAME}.sock"
-        self.heard: list[channel.Command] = []
+        self.heard: list[channel.ResourceHostCommand] = []
         self.seen: list[tuple[str, str, str]] = []
         self.lost: list[str] = []
         self.inventories: list[tuple[str, frozenset[str]]] = []
@@ -86,7 +86,7 @@ class Host:
         with suppress(ConnectionError):
             await writer.wait_closed()
 
-    def say(self, *reports: channel.Report) -> None:
+    def say(self, *reports: channel.ResourceHostReport) -> None:
         assert self.writer is not None
         for report in reports:
             self.writer.write(channel.encode(report))
@@ -310,7 +310,7 @@ async def test_refusal_is_logged_and_changes_the_state_if_it_ends_an_attempt(
 
 async def test_log_lines_of_a_resource_reach_the_service(tmp_path: Path) -> None:
     async with connected(tmp_path) as host:
-        host.say(channel.LogRecord(WEB.id, "info", "hello", 1.0), channel.ControlAnswer(1))
+        host.say(channel.LogRecord(WEB.id, "info", "hello", 1.0), channel.ControlResponse(1))
         await host.until(lambda: bool(host.logged))
         assert host.logged == [(WEB.id, "info", "hello")]
 
@@ -326,12 +326,12 @@ async def test_host_that_breaks_the_protocol_is_disconnected_and_connected_again
 async def test_operation_of_a_type_gets_its_answer_and_fails_if_the_host_ends(tmp_path: Path) -> None:
     async with connected(tmp_path) as host:
 
-        def asked() -> list[channel.Control]:
-            return [one for one in host.heard if isinstance(one, channel.Control)]
+        def asked() -> list[channel.ControlRequest]:
+            return [one for one in host.heard if isinstance(one, channel.ControlRequest)]
 
         first, second = (asyncio.create_task(host.connection.control("db", "job", number)) for number in (1, 2))
         await host.until(lambda: len(asked()) == 2)
-        host.say(channel.ControlAnswer(asked()[0].request_id, "done"))
+        host.say(channel.ControlResponse(asked()[0].request_id, "done"))
         assert (await first).body == "done"
         await host.hang_up()
         assert "does not respond" in (await second).problem

@@ -61,7 +61,7 @@ class Node:
         self.directory = directory
         self.running = running
         self.assignment = assignment
-        self.heard: list[channel.Command] = []
+        self.heard: list[channel.ResourceHostCommand] = []
         self.loop = DaemonStateMachine(
             Membership(2, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "2.b", now=0.0),
             wall_s=lambda: 0.0,
@@ -86,7 +86,7 @@ class Node:
         """The checkpoints of resource `server`."""
         self.writer: asyncio.StreamWriter | None = None
         self.own: Mapping[str, str] = {}
-        self.own_heard: list[channel.Command] = []
+        self.own_heard: list[channel.ResourceHostCommand] = []
         self.own_writer: asyncio.StreamWriter | None = None
         self.told_to_end: list[str] = []
         self.restarts = Counter[str]()
@@ -145,7 +145,9 @@ class Node:
         self.step()
 
     async def accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        states = tuple(channel.State(r, 4, channel.ReportedState(word), "", 1.0) for r, word in self.running.items())
+        states = tuple(
+            channel.StateReport(r, 4, channel.ReportedState(word), "", 1.0) for r, word in self.running.items()
+        )
         writer.write(channel.encode(channel.InventoryReport(SHARED_HOST_NAME, 1, states, {})))
         self.connected.set()
         self.writer = writer
@@ -163,7 +165,7 @@ class Node:
             await writer.wait_closed()
 
     async def accept_own(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        states = tuple(channel.State(r, 4, channel.ReportedState(word), "", 1.0) for r, word in self.own.items())
+        states = tuple(channel.StateReport(r, 4, channel.ReportedState(word), "", 1.0) for r, word in self.own.items())
         writer.write(channel.encode(channel.InventoryReport("own-server", 1, states, {})))
         self.own_writer = writer
         decoder = channel.command_decoder()
@@ -282,7 +284,7 @@ async def test_hosts_learn_of_changed_and_deleted_resources_and_renamed_groups(t
     server = ResourceSpec(id="server", name="server", type="t", group="g", depends_on=(("address",),))
     async with restarted(tmp_path, {"server": "online", "address": "offline", "gone": "offline"}) as node:
 
-        async def hears(revision: int, *changes: tuple[str, Value | None]) -> list[channel.Command]:
+        async def hears(revision: int, *changes: tuple[str, Value | None]) -> list[channel.ResourceHostCommand]:
             before = len(node.heard)
             written = [
                 WatchEvent(key, encode(value) if value is not None else None, revision) for key, value in changes
@@ -356,7 +358,9 @@ async def test_separate_host_is_ended_when_its_resource_no_longer_needs_it(tmp_p
             assert not node.told_to_end, "something runs in it"
             assert all(told.resources["server"].state != "failed" for told in node.statuses)
             assert node.own_writer is not None
-            node.own_writer.write(channel.encode(channel.State("server", 4, channel.ReportedState("offline"), "", 1.0)))
+            node.own_writer.write(
+                channel.encode(channel.StateReport("server", 4, channel.ReportedState("offline"), "", 1.0))
+            )
             await until(lambda: bool(node.told_to_end))
             assert node.told_to_end == ["host-own-server"]
             node.step()
@@ -401,7 +405,7 @@ async def test_group_is_not_reported_as_stopped_before_a_separate_host_has_repor
 
 
 def server_is(state: str) -> bytes:
-    return channel.encode(channel.State("server", 4, channel.ReportedState(state), "", 1.0))
+    return channel.encode(channel.StateReport("server", 4, channel.ReportedState(state), "", 1.0))
 
 
 async def server_ends_during_its_last_save(node: Node) -> asyncio.Event:
@@ -496,8 +500,8 @@ async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path
         (opened,) = (one for one in node.own_heard if isinstance(one, channel.Open) and one.resource_id == "d")
         assert opened.properties == {"port": 7789}, "this host would refuse all changes with an unknown property"
         assert node.own_writer is not None
-        node.own_writer.write(channel.encode(channel.State("d", 9, channel.ReportedState("online"), "", 1.0)))
-        node.own_writer.write(channel.encode(channel.State("d", 9, channel.ReportedState("offline"), "", 1.0)))
+        node.own_writer.write(channel.encode(channel.StateReport("d", 9, channel.ReportedState("online"), "", 1.0)))
+        node.own_writer.write(channel.encode(channel.StateReport("d", 9, channel.ReportedState("offline"), "", 1.0)))
         node.loop.on_replica_state("d", ReplicaState(number=1))
         node.own = {}
         node.own_writer.close()  # the host has crashed

@@ -21,7 +21,7 @@ from quorate.model import keys
 from quorate.node.service.program_requests import ProgramRequestHandler
 from quorate.schema.quorum import QuorumRequest
 from quorate.wire.host_channel import RequestToCluster
-from quorate.wire.program_requests import DISKS, ProgramAnswer, ProgramRequest
+from quorate.wire.program_requests import DISK_CLAIM_PATH, ProgramAnswer, ProgramRequest
 
 
 class Node:
@@ -148,7 +148,7 @@ async def test_lock_is_given_only_when_all_hosts_have_reported_theirs(world: Nod
 
 
 async def claim(node: Node, name: str, uuid: str, device: str = "/dev/sdb") -> int:
-    return status(await node.ask("PUT", DISKS, json.dumps({device: uuid}).encode(), name=name))
+    return status(await node.ask("PUT", DISK_CLAIM_PATH, json.dumps({device: uuid}).encode(), name=name))
 
 
 async def test_disk_belongs_to_one_resource_until_it_claims_another_or_is_deleted(world: NodeInMemory) -> None:

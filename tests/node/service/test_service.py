@@ -20,7 +20,7 @@ from quorate.node.keys.certificate_renewal import CA_EXPIRY_WARNING_DAYS
 from quorate.node.log import log
 from quorate.node.service.service import Daemon
 from quorate.node.setup.create import SetupOptions, create_cluster
-from quorate.wire.sentinel_channel import QUORUM_STORAGE
+from quorate.wire.sentinel_channel import QUORUM_STORAGE_PROCESS
 
 TIMEOUT_S = 60.0
 
@@ -41,7 +41,8 @@ async def test_service_empties_every_log_of_the_node_that_is_too_long(
     monkeypatch.setattr("quorate.node.log_size.CHECK_INTERVAL_S", 0.01)
     service = create_service(tmp_path)
     logs = [
-        service.context.file_paths.log / f"{name}.log" for name in ("service", "etcd", "host-shared", QUORUM_STORAGE)
+        service.context.file_paths.log / f"{name}.log"
+        for name in ("service", "etcd", "host-shared", QUORUM_STORAGE_PROCESS)
     ]
     logs[0].parent.mkdir(parents=True)
     for path in logs:

@@ -38,7 +38,7 @@ from quorate.node.tasks.store_snapshot import StoreSnapshotTask
 from quorate.ports.store import StoreAlarm
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.schema.changes import PropertyChange
-from quorate.wire.backup_archive import entries_digest, entry_lines, read_archive, write_archive
+from quorate.wire.backup_archive import read_archive, serialize_entries, sha256_hex, write_archive
 
 
 @pytest.fixture
@@ -265,7 +265,7 @@ async def test_local_copy_that_is_newer_than_the_database_is_kept_and_reported(
     await copies(world, tmp_path).check()
     previous = read_archive(path.read_bytes(), "it")
     later = replace(previous.manifest, revision=previous.manifest.revision + 40)
-    lines = entry_lines(previous.entries)
+    lines = serialize_entries(previous.entries)
     path.write_bytes(write_archive(later, lines))
     keeper = copies(world, tmp_path)
     await keeper.check()
@@ -293,8 +293,8 @@ async def test_local_copy_is_kept_if_the_database_continued_from_older_data(
         BackupEntry(key=entry.key, value=b"{}" if entry.key == keys.SPEC_CLUSTER else entry.value)
         for entry in previous.entries
     )
-    lines = entry_lines(lost)
-    manifest = replace(previous.manifest, size_bytes=len(lines), sha256=entries_digest(lines))
+    lines = serialize_entries(lost)
+    manifest = replace(previous.manifest, size_bytes=len(lines), sha256=sha256_hex(lines))
     path.write_bytes(write_archive(manifest, lines))
     await world.put((keys.TOKEN + "h", TokenRecord(created_at="", expires_s=1)))
     keeper = copies(world, tmp_path)
@@ -313,7 +313,7 @@ async def test_local_copy_of_another_cluster_or_generation_is_not_compared(
     await copies(world, tmp_path).check()
     previous = read_archive(path.read_bytes(), "it")
     foreign = replace(previous.manifest, revision=previous.manifest.revision + 40, **other)
-    path.write_bytes(write_archive(foreign, entry_lines(previous.entries)))
+    path.write_bytes(write_archive(foreign, serialize_entries(previous.entries)))
     keeper = copies(world, tmp_path)
     await keeper.check()
     assert keeper.rollback_problem is None

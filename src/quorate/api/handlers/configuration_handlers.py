@@ -35,7 +35,7 @@ from quorate.runtime.threads import in_thread
 from quorate.schema.can_run import ResourcePreflightRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.configuration import Configuration, ConfigurationDifference, ConfigurationRequest, ConfigurationText
-from quorate.wire.configuration_file import FileContent, write_file
+from quorate.wire.configuration_file import ParsedConfigurationFile, serialize_configuration
 
 MAX_PLAN_ATTEMPTS: Final = 20
 """Maximum attempts to plan a file whose objects are changed concurrently."""
@@ -62,7 +62,7 @@ async def export_configuration_file(call: ApiCall[NoInput]) -> ConfigurationText
     if notes:
         comments += ["", "The values of secrets are not in this file. These commands set them:"]
         comments += [f"  {note}" for note in notes]
-    return ConfigurationText(as_of=cache_freshness(context), text=write_file(found, comments))
+    return ConfigurationText(as_of=cache_freshness(context), text=serialize_configuration(found, comments))
 
 
 async def compare_configuration_file(call: ApiCall[ConfigurationRequest]) -> ConfigurationDifference:
@@ -106,7 +106,7 @@ async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> Chang
 
 
 async def _plan_and_commit(
-    call: ApiCall[ConfigurationRequest], given: ApplyInput, content: FileContent
+    call: ApiCall[ConfigurationRequest], given: ApplyInput, content: ParsedConfigurationFile
 ) -> ChangeResponse:
     """Apply one configuration file at a time, because each commit invalidates all other plans."""
     try:
@@ -149,7 +149,7 @@ class _PlanOutdated(Exception):
 
 
 async def _plan(
-    call: ApiCall[ConfigurationRequest], given: ApplyInput, content: FileContent
+    call: ApiCall[ConfigurationRequest], given: ApplyInput, content: ParsedConfigurationFile
 ) -> Transaction[ChangeResult]:
     """Return the transaction that applies the file. Raise Refused with all problems.
 
@@ -163,7 +163,7 @@ async def _plan(
 
 
 def _make_plan(
-    view: ClusterView, given: ApplyInput, content: FileContent, change_context: ChangeContext
+    view: ClusterView, given: ApplyInput, content: ParsedConfigurationFile, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     try:
         change = apply_configuration(view, given, change_context)
@@ -188,6 +188,6 @@ def _use_once(planned: Transaction[ChangeResult]) -> Command:
     return command
 
 
-def _with_line_numbers(content: FileContent, problems: Iterable[Problem]) -> tuple[Problem, ...]:
+def _with_line_numbers(content: ParsedConfigurationFile, problems: Iterable[Problem]) -> tuple[Problem, ...]:
     ordered = sorted(problems, key=lambda one: content.line(one.where))
     return tuple(replace(one, where=content.location(one.where)) for one in ordered)

@@ -19,18 +19,18 @@ from quorate.schema.configuration import (
     ResourceEntry,
     Settings,
 )
-from quorate.wire.configuration_file import FileContent, read_file
+from quorate.wire.configuration_file import ParsedConfigurationFile, parse_configuration_file
 
 ValueT = TypeVar("V", bound=Value)
 
 
-def read_configuration(text: str) -> tuple[Configuration, FileContent]:
+def read_configuration(text: str) -> tuple[Configuration, ParsedConfigurationFile]:
     """Parse a configuration file. Return the configuration, and the raw content with lines and problems.
 
     Invalid parts are left out of the configuration, so that the rest can still be checked. Raise Refused if a problem
     makes the rest of the file unreadable.
     """
-    content = read_file(text)
+    content = parse_configuration_file(text)
     if not content.is_whole:
         raise Refused(content.problems)
     reader = _Reader()

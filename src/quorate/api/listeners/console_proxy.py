@@ -26,7 +26,7 @@ from quorate.api.listeners.unauthenticated import (
     tcp_listener,
 )
 from quorate.model.base import MutableState
-from quorate.wire.console_connection import connection_name
+from quorate.wire.console_connection import browser_socket_name
 
 MAX_CONNECTIONS: Final = 500
 """Maximum concurrent browser connections on this node."""
@@ -149,7 +149,7 @@ class ConsoleProxy:
         """Connect to the console. The socket's name encodes the browser's address."""
         link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
         try:
-            link.bind(connection_name(address, port, next(self._numbers)))
+            link.bind(browser_socket_name(address, port, next(self._numbers)))
             await asyncio.get_running_loop().sock_connect(link, str(self._console))
             # The console's user owns the directory, and could redirect this connection to a socket that trusts root.
             if peer_uid(link) != self._user_id:

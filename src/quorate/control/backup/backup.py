@@ -30,7 +30,7 @@ from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.records import StoreSnapshot
 from quorate.ports.secret_keys import SecretKeys
 from quorate.runtime.threads import in_thread
-from quorate.wire.backup_archive import entries_digest, entry_lines, write_archive
+from quorate.wire.backup_archive import serialize_entries, sha256_hex, write_archive
 
 BACKUP_READ_TIMEOUT_S: Final = 15.0
 EXCLUDED_KEY_PREFIXES: Final = (db.PASSWORD, db.SESSION, db.SIGN_IN_LINK)
@@ -82,7 +82,7 @@ def build_archive(
 ) -> BackupArchive:
     """Build a backup archive, with its manifest, from a snapshot of the store."""
     entries = tuple(BackupEntry(key=item.key, value=item.value) for item in snapshot.items)
-    lines = entry_lines(entries)
+    lines = serialize_entries(entries)
     manifest = BackupManifest(
         format=BACKUP_FORMAT_VERSION,
         cluster_id=cluster.id,
@@ -96,7 +96,7 @@ def build_archive(
         functional_level=cluster.functional_level,
         entries=len(entries),
         size_bytes=len(lines),
-        sha256=entries_digest(lines),
+        sha256=sha256_hex(lines),
         passphrase=kdf_parameters,
         missing_secrets=missing,
     )

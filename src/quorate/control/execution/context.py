@@ -31,7 +31,7 @@ from quorate.schema.probes import MachineProbeResults, ProbePlan
 from quorate.schema.support import LogChunk, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 from quorate.schema.validation import MachineInventory
 from quorate.telemetry import Measurements
-from quorate.wire.host_channel import ControlAnswer, Json
+from quorate.wire.host_channel import ControlResponse, Json
 
 
 class CacheChangeNotifier(Protocol):
@@ -110,7 +110,7 @@ class Context(ReadContext, Protocol):
     async def check_node(self, request: PreflightRequest) -> PreflightResult | None:
         """Run a resource type's preflight check for a new resource on this node. Return None on timeout."""
 
-    async def control(self, resource: str, verb: str, body: Json) -> ControlAnswer:
+    async def control(self, resource: str, verb: str, body: Json) -> ControlResponse:
         """Send a type-specific operation to a resource on this node, and return the response."""
 
     def note(self, level: Literal["warning", "info", "trace"], event: str, **fields: object) -> None:

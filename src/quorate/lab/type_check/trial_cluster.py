@@ -15,7 +15,13 @@ from quorate.model.records import StorePosition, WatchEvent
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.service.pacemaker_status import pacemaker_status
 from quorate.resource_host.lifecycle.program_reports import ProgramStatusTracker
-from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, error_response, json_response
+from quorate.wire.program_requests import (
+    NO_CONTENT_RESPONSE,
+    ProgramAnswer,
+    ProgramRequest,
+    error_response,
+    json_response,
+)
 
 NODE_NAME: Final = "node1"
 KEYS_PATH: Final = "/v1/keys"
@@ -63,7 +69,7 @@ class FakeCluster:
                 return self._handle_stored(method, request)
             case method, path:
                 return error_response(404, error("program_path_unknown", method=method, path=path))
-        return DONE
+        return NO_CONTENT_RESPONSE
 
     def _handle_stored(self, method: str, request: ProgramRequest) -> ProgramAnswer:
         path = request.path.replace(KEYS_PATH, "values", 1) if request.sender == "type" else request.path
@@ -79,7 +85,7 @@ class FakeCluster:
             return ProgramAnswer(status=204, version=self._stored[place].version)
         if method == "DELETE":
             self._stored.pop(place, None)
-            return DONE
+            return NO_CONTENT_RESPONSE
         return current or error_response(404, error("group_key_unknown", key=name))
 
 

@@ -38,7 +38,7 @@ from quorate.runtime.own_programs import python_module_argv
 from quorate.runtime.tasks import start_task
 from quorate.wire import quorum_channel
 from quorate.wire import sentinel_channel as channel
-from quorate.wire.quorum_channel import DATA_DIRECTORY, StorageOrder, StorageProcessStatus
+from quorate.wire.quorum_channel import DATA_DIRECTORY_PLACEHOLDER, StorageOrder, StorageProcessStatus
 
 STORAGE_HANDOVER_TIMEOUT_S: Final = 3.0
 """Seconds to wait until another node controls the quorum storage.
@@ -84,7 +84,7 @@ class QuorumStorageConnection:
         while True:
             try:
                 reader, self._writer = await asyncio.open_unix_connection(
-                    self._path, limit=quorum_channel.LINE_LIMIT_BYTES
+                    self._path, limit=quorum_channel.MAX_LINE_BYTES
                 )
                 if self._order is not None:
                     self._writer.write(quorum_channel.encode(self._order))
@@ -208,7 +208,9 @@ class QuorumResourceTask:
             return
         if self._running is None:
             context.send_to_sentinel(
-                channel.RunProcess(channel.QUORUM_STORAGE, python_module_argv("quorate.node.quorum.storage_process"))
+                channel.RunProcess(
+                    channel.QUORUM_STORAGE_PROCESS, python_module_argv("quorate.node.quorum.storage_process")
+                )
             )
             self._running = start_task(context.supervisor.run("quorum link", self.connection.run), "quorum link")
         if not has_storage:
@@ -233,7 +235,7 @@ class QuorumResourceTask:
         if self.storage_status.controls_storage:
             return
         context = self._context
-        context.send_to_sentinel(channel.EndProcess(channel.QUORUM_STORAGE))
+        context.send_to_sentinel(channel.EndProcess(channel.QUORUM_STORAGE_PROCESS))
         if self._running is not None:
             self._running.cancel()
             self._running = None
@@ -270,7 +272,7 @@ class QuorumResourceTask:
         known = any(name == QUORUM_MEMBER_NAME for name, _ in listed)
         settings = MemberSettings(
             name=QUORUM_MEMBER_NAME,
-            data_dir=Path(DATA_DIRECTORY),
+            data_dir=Path(DATA_DIRECTORY_PLACEHOLDER),
             client=f"{own.fabric_address}:{own.quorum_client_port}",
             peer=peer,
             initial_cluster=listed if known else ((QUORUM_MEMBER_NAME, peer),),

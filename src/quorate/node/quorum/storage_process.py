@@ -55,7 +55,7 @@ from quorate.runtime.process_setup import etcd_environment
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import BadLeasePage, LeaseReader
-from quorate.wire.quorum_channel import DATA_DIRECTORY, StatusChanges, StorageOrder
+from quorate.wire.quorum_channel import DATA_DIRECTORY_PLACEHOLDER, StorageOrder, StorageStatusUpdate
 
 POSITION_SAVE_INTERVAL_S: Final = 5.0
 """Seconds between saves of the newest log position to this node's disk.
@@ -90,7 +90,7 @@ class QuorumMember:
 
     async def start(self, argv: tuple[str, ...], directory: Path, descriptors: tuple[int, ...]) -> None:
         """Start the etcd process. It inherits `descriptors`, and is killed when its parent exits."""
-        command = [argument.replace(DATA_DIRECTORY, str(directory)) for argument in argv]
+        command = [argument.replace(DATA_DIRECTORY_PLACEHOLDER, str(directory)) for argument in argv]
         self._started_at, self.name = boot_time_s(), directory.name
         self._process = await start_child_program(command, etcd_environment(), descriptors=descriptors)
         self._watch = start_task(self._wait(self._process), "quorum member")
@@ -449,7 +449,7 @@ class QuorumStorageProcess:
     def _report_loss(self, lost: StorageLost, remedy: str = "wait: the node tries again by itself") -> None:
         self._update_status(reached=False, code="quorum_storage_lost", problem=str(lost), remedy=remedy)
 
-    def _update_status(self, **changes: Unpack[StatusChanges]) -> None:
+    def _update_status(self, **changes: Unpack[StorageStatusUpdate]) -> None:
         code = changes.get("code", self._server.storage_status.code)
         if (
             code and code != self._server.storage_status.code

@@ -32,7 +32,7 @@ class QuorumStorageServer:
         self._path.unlink(missing_ok=True)
         before = os.umask(0o177)
         try:
-            self._server = await asyncio.start_unix_server(self._serve, self._path, limit=channel.LINE_LIMIT_BYTES)
+            self._server = await asyncio.start_unix_server(self._serve, self._path, limit=channel.MAX_LINE_BYTES)
         finally:
             os.umask(before)
 
@@ -44,7 +44,7 @@ class QuorumStorageServer:
             writer.close()
         self._path.unlink(missing_ok=True)
 
-    def update_status(self, **changes: Unpack[channel.StatusChanges]) -> None:
+    def update_status(self, **changes: Unpack[channel.StorageStatusUpdate]) -> None:
         """Update the storage process's status, and send it to the daemon if it has changed."""
         storage_status = replace(self.storage_status, **changes)
         if storage_status == self.storage_status:

@@ -56,7 +56,7 @@ class HandlesServer:
         self._may_register = may_register
         self._on_all_ended = on_all_ended
         self._host_of = host_of
-        self._connections: dict[socket.socket, messages.LineSplitter] = {}
+        self._connections: dict[socket.socket, messages.HandleMessageDecoder] = {}
         self._pending_descriptors: dict[str, set[int]] = {}
         self._terminating: set[Handle] = set()
         """The handles that a dead resource host left behind and that are being terminated."""
@@ -80,10 +80,10 @@ class HandlesServer:
         return tuple(connection.fileno() for connection in self._connections)
 
     def _accept(self, connection: socket.socket) -> None:
-        splitter = self._connections[connection] = messages.LineSplitter()
+        splitter = self._connections[connection] = messages.HandleMessageDecoder()
         self._selector.register(connection, selectors.EVENT_READ, lambda: self._read(connection, splitter))
 
-    def _read(self, connection: socket.socket, splitter: messages.LineSplitter) -> None:
+    def _read(self, connection: socket.socket, splitter: messages.HandleMessageDecoder) -> None:
         try:
             data = connection.recv(1 << 16)
             if responses := self._respond_to_all(splitter.feed(data), _peer_pid(connection)) if data else []:

@@ -231,7 +231,7 @@ class HeartbeatSockets:
             datagram = bytes(memoryview(self._buffer)[:size])
             frame = self._authenticate(datagram)
             if frame is None:
-                if reply := probe_permit.reply_to(datagram, self._keys):
+                if reply := probe_permit.probe_reply(datagram, self._keys):
                     with contextlib.suppress(OSError):
                         sock.sendto(reply, source)
                 continue
@@ -303,7 +303,7 @@ def _device(own: LocalAddress | None, address: str) -> tuple[str, int]:
     headers = _IPV6_HEADERS if ":" in address else _IPV4_HEADERS
     link = own.link if own is not None else None
     if link is None or not link.mtu:
-        return "", frames.FRAME_LIMIT_BYTES
+        return "", frames.MAX_FRAME_BYTES
     mtu = LOOPBACK_MTU if link.loopback else min(link.mtu, MAX_DATAGRAM_BYTES)
     return link.name if link.has_neighbours else "", mtu - headers
 

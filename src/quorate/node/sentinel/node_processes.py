@@ -38,7 +38,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module_argv
 from quorate.runtime.proxy import Proxy
 from quorate.wire import sentinel_channel as channel
-from quorate.wire.host_names import PREVIOUS_PREFIX
+from quorate.wire.host_names import PREVIOUS_RELEASE_HOST_PREFIX
 
 DAEMON_ARGV: Final = python_module_argv("quorate.node.service.service")
 PREVIOUS_DAEMON_NAME: Final = "former-service"
@@ -196,9 +196,9 @@ class ProcessSupervisor:
         directory = self._file_paths.hosts
         for child, pid in self.children.running().items():
             host = child.removeprefix(HOST_PROCESS_PREFIX)
-            if host == child or host.startswith(PREVIOUS_PREFIX):
+            if host == child or host.startswith(PREVIOUS_RELEASE_HOST_PREFIX):
                 continue
-            names = (f"{PREVIOUS_PREFIX}{number}" for number in itertools.count(1))
+            names = (f"{PREVIOUS_RELEASE_HOST_PREFIX}{number}" for number in itertools.count(1))
             previous = next(name for name in names if f"{HOST_PROCESS_PREFIX}{name}" not in self.children.table)
             with contextlib.suppress(OSError):  # its start markers have its previous name
                 (directory / f"{previous}.pid").write_text(str(pid))

@@ -61,7 +61,7 @@ class ResourceContext(LocalValue):
 EMPTY_RESOURCE_CONTEXT: Final = ResourceContext()
 ResourceContextLookup = Callable[[ResourceSpec], ResourceContext]
 LogCallback = Callable[[str, str, str], None]
-RequestCallback = Callable[[str, channel.RequestToCluster, Callable[[channel.RequestAnswer], None]], None]
+RequestCallback = Callable[[str, channel.RequestToCluster, Callable[[channel.ClusterResponse], None]], None]
 """A callback that gets a host's name, a program's request, and a function that sends the response."""
 
 
@@ -105,7 +105,7 @@ class HostConnection:
         self._on_replica_report = on_replica_report
         self._writer: asyncio.StreamWriter | None = None
         self._opened: dict[str, channel.Open] = {}
-        self._pending: dict[int, asyncio.Future[channel.ControlAnswer]] = {}
+        self._pending: dict[int, asyncio.Future[channel.ControlResponse]] = {}
         self._request_ids = itertools.count(1)
         self._maintained: set[str] = set()
         """The resources that are in maintenance, as this host reports."""
@@ -135,7 +135,7 @@ class HostConnection:
             self._awaiting_online.clear()
             for request, waiting in self._pending.items():
                 if not waiting.done():
-                    waiting.set_result(channel.ControlAnswer(request))
+                    waiting.set_result(channel.ControlResponse(request))
             self._on_lost(self.name)
 
     async def _read(self, reader: asyncio.StreamReader) -> None:
@@ -144,13 +144,13 @@ class HostConnection:
             for report in decoder.feed(data):
                 self._handle_report(report)
 
-    def _handle_report(self, report: channel.Report) -> None:
+    def _handle_report(self, report: channel.ResourceHostReport) -> None:
         match report:
-            case channel.State(resource_id=resource, state=state) if (
+            case channel.StateReport(resource_id=resource, state=state) if (
                 resource in self._awaiting_online and state.value in STOPPED_STATES
             ):
                 pass  # the host sent this before it read our Online, so it is not the response
-            case channel.State(resource_id=resource, state=state, detail=detail):
+            case channel.StateReport(resource_id=resource, state=state, detail=detail):
                 self._awaiting_online.pop(resource, None)
                 self._record_maintenance(report)
                 self.running = self.running - {resource} if state.value in STOPPED_STATES else self.running | {resource}
@@ -177,7 +177,7 @@ class HostConnection:
                 self._on_log(resource, level, text)
             case channel.ReplicaReport():
                 self._on_replica_report(report)
-            case channel.ControlAnswer(request_id=request):
+            case channel.ControlResponse(request_id=request):
                 if (waiting := self._pending.get(request)) is not None and not waiting.done():
                     waiting.set_result(report)
             case channel.RequestToCluster():
@@ -250,7 +250,7 @@ class HostConnection:
 
     def announce(self, resource: str) -> None:
         """Have the resource host resend gratuitous ARP or NDP for an `ip_address` resource."""
-        self._write(channel.Control(0, resource, "announce"))
+        self._write(channel.ControlRequest(0, resource, "announce"))
 
     def prepare(self, spec: ResourceSpec) -> None:
         """Notify the resource host that the resource may soon be started on this node."""
@@ -267,7 +267,7 @@ class HostConnection:
         request = next(self._request_ids)
         self._pending[request] = asyncio.get_running_loop().create_future()
         opened = build_open_message(spec, self._find_related_names(spec)) if spec is not None else None
-        self._write(channel.Search(request, resource, opened, may_stop))
+        self._write(channel.FindRunningResource(request, resource, opened, may_stop))
         try:
             response = await self._pending[request]
         finally:
@@ -276,18 +276,18 @@ class HostConnection:
             return f"the cluster has started it there earlier, and cannot stop it: {response.problem}"
         return response.body if isinstance(response.body, str) else None
 
-    async def control(self, resource: str, verb: str, body: channel.Json) -> channel.ControlAnswer:
+    async def control(self, resource: str, verb: str, body: channel.Json) -> channel.ControlResponse:
         """Run a type-specific operation on a resource, and return its response."""
         request = next(self._request_ids)
         self._pending[request] = asyncio.get_running_loop().create_future()
-        self._write(channel.Control(request, resource, verb, body))
+        self._write(channel.ControlRequest(request, resource, verb, body))
         try:
             await asyncio.wait({self._pending[request]}, timeout=CONTROL_TIMEOUT_S)
         finally:
             waiting = self._pending.pop(request)
         if waiting.done() and (waiting.result().problem or waiting.result().body is not None):
             return waiting.result()
-        return channel.ControlAnswer(request, problem="the resource is busy, or its host does not respond")
+        return channel.ControlResponse(request, problem="the resource is busy, or its host does not respond")
 
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:
         if unknown := newer_properties(spec.type, spec.properties, self._release):  # it would refuse all changes
@@ -299,15 +299,15 @@ class HostConnection:
             self._open_resources.add(spec.id)
             self._write(wanted)
 
-    def _record_maintenance(self, state: channel.State) -> None:
+    def _record_maintenance(self, state: channel.StateReport) -> None:
         (self._maintained.add if state.maintained else self._maintained.discard)(state.resource_id)
 
-    def _write(self, message: channel.Command) -> None:
+    def _write(self, message: channel.ResourceHostCommand) -> None:
         if self._writer is not None:
             self._writer.write(channel.encode(message))
 
 
-def flags_from_report(state: channel.State) -> ResourceFlags:
+def flags_from_report(state: channel.StateReport) -> ResourceFlags:
     """Return the flags that a resource type reports together with the state of a resource."""
     embedded = state.detail or "no detail" if state.failure is channel.FailureKind.EMBEDDED else ""
     network = state.failure is channel.FailureKind.NETWORK_LOSS
@@ -325,7 +325,7 @@ def flags_from_report(state: channel.State) -> ResourceFlags:
     )
 
 
-def _running(states: Iterable[channel.State]) -> frozenset[str]:
+def _running(states: Iterable[channel.StateReport]) -> frozenset[str]:
     return frozenset(one.resource_id for one in states if one.state.value not in STOPPED_STATES)
 
 

@@ -44,15 +44,15 @@ from quorate.node.service.host_notices import HostNotifier
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.host_channel import (
     Adoption,
-    ControlAnswer,
+    ClusterResponse,
+    ControlResponse,
     Json,
     ReplicaAction,
     ReplicaReport,
     ReplicaStep,
-    RequestAnswer,
     RequestToCluster,
 )
-from quorate.wire.host_names import OWN_PREFIX, PREVIOUS_PREFIX
+from quorate.wire.host_names import DEDICATED_HOST_PREFIX, PREVIOUS_RELEASE_HOST_PREFIX
 from quorate.wire.program_requests import ProgramAnswer
 
 HOST_PROCESS_PREFIX = "host-"
@@ -142,7 +142,7 @@ class HostConnections:
     def on_processes(self, children: dict[str, int]) -> None:
         """Update from the sentinel's process list, and connect to resource hosts started for a previous daemon."""
         names = {child.removeprefix(HOST_PROCESS_PREFIX) for child in children if child.startswith(HOST_PROCESS_PREFIX)}
-        self._children = frozenset(name for name in names if name.startswith(OWN_PREFIX))
+        self._children = frozenset(name for name in names if name.startswith(DEDICATED_HOST_PREFIX))
         if self._group is not None:
             self._connect_dedicated()
             self._take_waiting_inventories()
@@ -238,7 +238,7 @@ class HostConnections:
             number, record.adoption.directory if record.adoption else "", record.given_up, record.generation
         )
 
-    async def control(self, resource: str, verb: str, body: Json) -> ControlAnswer:
+    async def control(self, resource: str, verb: str, body: Json) -> ControlResponse:
         """Run a type-specific operation on a resource, and return its response."""
         return await self._connections_with(resource)[0].control(resource, verb, body)
 
@@ -341,10 +341,10 @@ class HostConnections:
         else:
             report()
 
-    def _on_request(self, host: str, message: RequestToCluster, reply: Callable[[RequestAnswer], None]) -> None:
+    def _on_request(self, host: str, message: RequestToCluster, reply: Callable[[ClusterResponse], None]) -> None:
         async def respond() -> None:
             assert self.handle_program_request is not None
-            reply(RequestAnswer(message.request_id, await self.handle_program_request(host, message)))
+            reply(ClusterResponse(message.request_id, await self.handle_program_request(host, message)))
 
         _ = self._spawn(respond(), f"request of {message.resource_id}")
 
@@ -420,7 +420,7 @@ class HostConnections:
         gone. But after an upgrade, a resource can still run in a host of the old release, so the other lists wait until
         all those hosts have reported.
         """
-        if not host.startswith(PREVIOUS_PREFIX) and self._awaits_previous_release_hosts():
+        if not host.startswith(PREVIOUS_RELEASE_HOST_PREFIX) and self._awaits_previous_release_hosts():
             self._waiting_inventories[host] = current
             return
         if host == SHARED_HOST_NAME:
@@ -462,5 +462,5 @@ class HostConnections:
                 self._on_inventory(host, current)
 
     def _awaits_previous_release_hosts(self) -> bool:
-        previous = (name for name in self._children if name.startswith(PREVIOUS_PREFIX))
+        previous = (name for name in self._children if name.startswith(PREVIOUS_RELEASE_HOST_PREFIX))
         return any(name not in self._connections or not self._connections[name].has_reported for name in previous)

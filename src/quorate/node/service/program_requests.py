@@ -25,7 +25,7 @@ from quorate.node.tasks.group_keys import KEYS_URL_PATH, NODE_ATTRIBUTES_URL_PRE
 from quorate.ports.store import StoreError, StoreUnavailable
 from quorate.runtime.threads import ThreadLimiter, in_thread, use_thread_limiter
 from quorate.wire.host_channel import RequestToCluster
-from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, error_response
+from quorate.wire.program_requests import DISK_CLAIM_PATH, NO_CONTENT_RESPONSE, ProgramAnswer, error_response
 
 PACEMAKER_STATUS_PATH: Final = "/v1/pacemaker-status"
 LOCKS_PATH: Final = "/v1/locks"
@@ -69,7 +69,7 @@ class ProgramRequestHandler:
         if message.request.method == "DELETE" and message.request.path.startswith(LOCKS_PATH):
             # A resource host also sends this after a resource has stopped, when its assignment is often over.
             self._locks.release(host, message.resource_id, _lock_name(message))
-            return DONE
+            return NO_CONTENT_RESPONSE
         known = self._context.view.resources.get(message.resource_id)
         assignment = self._context.view.assignments.get(known.record.group) if known is not None else None
         if known is None or assignment is None:
@@ -94,7 +94,7 @@ class ProgramRequestHandler:
                 handler = functools.partial(self._keys.handle_attribute, is_standby=stands_by)
             while True:
                 try:
-                    if message.request.path == DISKS:
+                    if message.request.path == DISK_CLAIM_PATH:
                         disks = decode(message.request.body, dict[str, str], "disks")
                         return await claim_disks(self._context, message.resource_id, disks)
                     return await handler(message.resource_id, message.request, message.request_id)
@@ -122,7 +122,7 @@ class ProgramRequestHandler:
         view = self._context.view
         holder = self._locks.acquire(host, resource, name, view.resources_of[view.resources[resource].record.group])
         if holder == resource:
-            return DONE
+            return NO_CONTENT_RESPONSE
         return error_response(
             409, error("lock_taken", lock=name, resource=view.resource_name(view.resources[holder].record))
         )

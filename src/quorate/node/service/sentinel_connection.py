@@ -35,7 +35,7 @@ class SentinelConnection:
     @staticmethod
     async def connect(path: Path) -> SentinelConnection:
         """Connect to the sentinel of this node. Raises OSError if the sentinel does not listen."""
-        reader, writer = await asyncio.open_unix_connection(path, limit=channel.LINE_LIMIT_BYTES)
+        reader, writer = await asyncio.open_unix_connection(path, limit=channel.MAX_LINE_BYTES)
         return SentinelConnection(reader, writer)
 
     def send(self, message: channel.ToSentinel) -> None:

@@ -23,7 +23,7 @@ from quorate.node.tasks.checkpoint_store import group_ownership_guards
 from quorate.ports.store import CommitOutcomeUnknown, Store
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
-from quorate.wire.program_requests import DONE, ProgramAnswer, error_response
+from quorate.wire.program_requests import NO_CONTENT_RESPONSE, ProgramAnswer, error_response
 
 STORE_TIMEOUT_S: Final = 5.0
 RETRY_INTERVAL_S: Final = 0.05
@@ -49,7 +49,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
     while (guards := group_ownership_guards(context.view, context.node, resource)) is not None:
         users, unchanged = await _read_claims(context.store)
         if wanted == {uuid: user for uuid, user in users.items() if user == resource}:
-            return DONE
+            return NO_CONTENT_RESPONSE
         names = await _names(context.store, users, context.view.resource_name)
         others = {uuid: user for uuid, user in users.items() if user != resource and user in names}
         for device, uuid in disks.items():
@@ -58,7 +58,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
         record = Put(keys.DISK_CLAIMS, encode(DiskClaims(users=others | wanted)))
         try:
             if (await context.store.commit((*guards, unchanged), [record], timeout_s=STORE_TIMEOUT_S)).succeeded:
-                return DONE
+                return NO_CONTENT_RESPONSE
         except CommitOutcomeUnknown:
             continue  # the next read shows whether the write was applied
         await asyncio.sleep(RETRY_INTERVAL_S)

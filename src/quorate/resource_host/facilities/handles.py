@@ -17,7 +17,7 @@ from typing import Final, TypeVar
 
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused
-from quorate.wire.handles import Answer, BadHandleMessage, Handle, LineSplitter, Register, Release, encode
+from quorate.wire.handles import Answer, BadHandleMessage, Handle, HandleMessageDecoder, Register, Release, encode
 
 RESPONSE_TIMEOUT_S: Final = 0.5
 """The timeout for the sentinel's response, which normally takes a millisecond.
@@ -105,7 +105,7 @@ class HandlesClient:
         return writer
 
     async def _read(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        splitter = LineSplitter()
+        splitter = HandleMessageDecoder()
         with contextlib.suppress(OSError, BadHandleMessage):
             while data := await reader.read(READ_BUFFER_BYTES):
                 for message in splitter.feed(data):

@@ -42,7 +42,7 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed, Mounts
 from quorate.wire.handles import FileSystemHandle, NetworkFileSystemHandle, ReplicatedDiskHandle
-from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, ProgramRequest
+from quorate.wire.program_requests import DISK_CLAIM_PATH, NO_CONTENT_RESPONSE, ProgramAnswer, ProgramRequest
 
 MOUNT_COMMAND_TIMEOUT_S: Final = 86_400.0
 """The last-resort timeout for `mount` and `umount`. Normally the resource's own timeout cancels them."""
@@ -100,10 +100,10 @@ class MountManager(Mounts):
                 )
             except (OSError, DiskNotResponding) as problem:
                 raise DeviceMissing(f"this node cannot read {device}: {problem}") from problem
-        response = await self._send_request(ProgramRequest(method="PUT", path=DISKS, body=encode(disks)))
+        response = await self._send_request(ProgramRequest(method="PUT", path=DISK_CLAIM_PATH, body=encode(disks)))
         if response.status == HTTPStatus.LOCKED:
             raise DiskTaken(response_error_text(response))
-        if response.status != DONE.status:
+        if response.status != NO_CONTENT_RESPONSE.status:
             raise MountFailed(
                 f"the cluster cannot say if another resource has the disk: {response_error_text(response)}"
             )

@@ -48,7 +48,15 @@ from quorate.sdk.resource_type import (
     ResourceType,
     UnknownVerb,
 )
-from quorate.wire.host_channel import ControlAnswer, FailureKind, Open, ReplicaReport, ReportedState, State, encode
+from quorate.wire.host_channel import (
+    ControlResponse,
+    FailureKind,
+    Open,
+    ReplicaReport,
+    ReportedState,
+    StateReport,
+    encode,
+)
 
 if TYPE_CHECKING:
     from quorate.resources.ocf.agent import OcfAgent
@@ -63,7 +71,7 @@ class ResourceHost(ContextHost, Protocol):
     start_notes: StartMarkerStore
     outages: OutageDetector
 
-    def report(self, state: State | ReplicaReport) -> None:
+    def report(self, state: StateReport | ReplicaReport) -> None:
         """Send the state of a resource to every connected daemon."""
         ...
 
@@ -171,11 +179,11 @@ class Instance:
         """Return the class of the resource type."""
         return type(self._type)
 
-    def state(self) -> State:
+    def state(self) -> StateReport:
         """Return the state of the resource as it is sent to the daemon."""
         resource = self.resource
         is_transient = resource.reported.failure is FailureKind.TRANSIENT
-        return State(
+        return StateReport(
             resource_id=self.resource_id,
             token=self.token,
             state=resource.reported.state,
@@ -361,7 +369,7 @@ class Instance:
         """Queue a call of the resource type's `prepare` hook, which is skipped unless the resource is offline."""
         self._calls.spawn("prepare", self._prepare())
 
-    def control(self, request_id: int, verb: str, body: Json, respond: Callable[[ControlAnswer], None]) -> None:
+    def control(self, request_id: int, verb: str, body: Json, respond: Callable[[ControlResponse], None]) -> None:
         """Run the resource type's custom operation `verb` in the background, and pass the result to `respond`."""
         self._calls.spawn("control", self._control(request_id, verb, body, respond))
 
@@ -548,19 +556,23 @@ class Instance:
             except Exception:  # noqa: BLE001 - a hint; what is wrong will show when it comes online
                 self._calls.log_traceback("prepare")
 
-    async def _control(self, request_id: int, verb: str, body: Json, respond: Callable[[ControlAnswer], None]) -> None:
-        reply = ControlAnswer(request_id, problem="the operation was interrupted, because the resource is being killed")
+    async def _control(
+        self, request_id: int, verb: str, body: Json, respond: Callable[[ControlResponse], None]
+    ) -> None:
+        reply = ControlResponse(
+            request_id, problem="the operation was interrupted, because the resource is being killed"
+        )
         try:
             async with self._calls.exclusive(f"control {verb}"):
-                reply = ControlAnswer(request_id, await call_type_method(partial(self._type.control, verb, body)))
+                reply = ControlResponse(request_id, await call_type_method(partial(self._type.control, verb, body)))
                 encode(reply)  # raises if the result cannot be serialized
         except UnknownVerb:
-            reply = ControlAnswer(request_id, problem=f"resource type {self.spec.type_name} has no operation {verb}")
+            reply = ControlResponse(request_id, problem=f"resource type {self.spec.type_name} has no operation {verb}")
         except (ResourceProblem, FacilityError) as problem:
-            reply = ControlAnswer(request_id, problem=safe_text(problem))
+            reply = ControlResponse(request_id, problem=safe_text(problem))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._calls.log_traceback(verb)
-            reply = ControlAnswer(request_id, problem=safe_text(repr(problem)))
+            reply = ControlResponse(request_id, problem=safe_text(repr(problem)))
         finally:
             respond(reply)
 

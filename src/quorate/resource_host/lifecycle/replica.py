@@ -204,7 +204,7 @@ class ReplicaRunner:
         match step.action:
             case "adopt":
                 given = step.adoption
-                await self._adopt(Adoption(given.number, given.folder, given.given_up, given.generation))
+                await self._adopt(Adoption(given.number, given.directory, given.given_up, given.generation))
             case "create":
                 await self._type.create()
                 position = await self._type.position()

@@ -99,11 +99,11 @@ def _without_unused_entries(backup: Backup) -> bytes:
     """Strip the backup to what a restore reads, because its change history can be long."""
     from quorate.control.backup.restore_selection import restorable_entries
     from quorate.model.base import replace
-    from quorate.wire.backup_archive import entries_digest, entry_lines, write_archive
+    from quorate.wire.backup_archive import serialize_entries, sha256_hex, write_archive
 
     entries = restorable_entries(backup.entries)
-    lines = entry_lines(entries)
-    manifest = replace(backup.manifest, entries=len(entries), size_bytes=len(lines), sha256=entries_digest(lines))
+    lines = serialize_entries(entries)
+    manifest = replace(backup.manifest, entries=len(entries), size_bytes=len(lines), sha256=sha256_hex(lines))
     return write_archive(manifest, lines)
 
 

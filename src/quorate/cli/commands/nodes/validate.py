@@ -183,11 +183,11 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
     from quorate.schema.probes import JoinValidationRequest, JoinValidationResponse
     from quorate.schema.quorum import QuorumView
     from quorate.schema.validation import ValidationReport
-    from quorate.wire.probe_permit import KEY_BYTES, RANDOM_BYTES, create_permit
+    from quorate.wire.probe_permit import MAC_KEY_BYTES, NONCE_BYTES, create_permit
 
     file_paths = FilePaths.from_environment()
     try:
-        key = file_paths.heartbeat_key.read_bytes()[:KEY_BYTES]
+        key = file_paths.heartbeat_key.read_bytes()[:MAC_KEY_BYTES]
     except OSError as problem:
         raise Refused([error("validation_not_on_a_node", problem=problem.strerror)]) from problem
 
@@ -197,7 +197,7 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
     cluster = RunningCluster(
         status=session.fetch(ClusterStatus, "cluster"),
         report=session.fetch(ValidationReport, "validation"),
-        permit=create_permit(os.urandom(RANDOM_BYTES), key).hex(),
+        permit=create_permit(os.urandom(NONCE_BYTES), key).hex(),
         send=ask,
     )
     quorum = session.fetch(QuorumView, "quorum")

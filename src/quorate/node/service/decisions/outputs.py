@@ -17,7 +17,7 @@ from quorate.core.replication.replica import (
 )
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import Assignment, ResourceSpec
-from quorate.wire.host_names import OWN_PREFIX
+from quorate.wire.host_names import DEDICATED_HOST_PREFIX
 
 SHARED_HOST_NAME = "shared"
 """The name of the resource host that resources share by default."""
@@ -104,4 +104,4 @@ def resource_host_name(spec: ResourceSpec) -> str:
 
 def dedicated_host_name(spec: ResourceSpec) -> str:
     """Return the name of the separate host process that this resource gets if `separate_monitor` is set."""
-    return f"{OWN_PREFIX}{spec.id[:8]}"
+    return f"{DEDICATED_HOST_PREFIX}{spec.id[:8]}"
