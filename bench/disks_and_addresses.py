@@ -28,7 +28,7 @@ from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
-from quorate.lab.type_check.trial_cluster import FakeCluster
+from quorate.lab.type_check.fake_cluster import FakeCluster
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.mounts import MountManager
 from quorate.runtime.clock import boot_time_s

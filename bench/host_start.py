@@ -19,8 +19,8 @@ from statistics import median
 
 from figures import exit_status, report, sized
 from quorate.adapters.kernel.packet_filter import AddressGuard
-from quorate.adapters.process import kernel
-from quorate.runtime.own_programs import python_module_argv
+from quorate.adapters.process import syscalls
+from quorate.runtime.command_lines import python_module_argv
 from quorate.wire.host_channel import (
     Offline,
     Online,
@@ -186,7 +186,7 @@ def inside() -> None:
 def main() -> None:
     if os.geteuid() != 0:
         raise SystemExit("bench/host_start.py needs network namespaces; run it as root")
-    kernel.unshare(CLONE_NEWNET)  # the namespace ends with this process
+    syscalls.unshare(CLONE_NEWNET)  # the namespace ends with this process
     inside()
     sys.exit(exit_status())
 

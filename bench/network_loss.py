@@ -23,7 +23,7 @@ from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prepend_venv_to_path
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 LAB = "network-loss"
 BEFORE_S, AFTER_S = 1.5, 3.0

@@ -24,7 +24,7 @@ from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, prepend_venv_to_path
 from quorate.node.sentinel.processes import BACKOFF_RESET_AFTER_S
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from server_start import server_start_ms
 
 LAB = "bench"

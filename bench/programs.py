@@ -27,7 +27,7 @@ from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
 from quorate.model.resources.properties import PropertyValue
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.wire.host_channel import Online, Open, ReportedState, StateReport, encode, report_decoder
 
 LAB = "programs"

@@ -13,7 +13,7 @@ from quorate.lab.plan import default_directory
 from quorate.node.config.settings import Settings
 from quorate.node.validation.initiator import measure_machines
 from quorate.node.validation.session import open_command_session
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 LAB = "bench-validate"
 TARGET_S = 30.0

@@ -26,7 +26,7 @@ import inputs
 from inputs import run
 from libraries import copy_libraries
 
-from quorate.adapters.etcd.program import find_binary
+from quorate.adapters.etcd.member_config import find_binary
 from quorate.model.quorum.etcd_versions import MIN_VERSION_BEFORE_UPGRADE, format_version, parse_etcd_version
 from quorate.node.etcd.release_check import check_version, parse_version
 

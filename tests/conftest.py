@@ -20,7 +20,7 @@ from pages.conformance_report import REPORT, Checklist, markers_of, report_of
 from runner.outcomes import WITH_REAL_NODES
 from xdist.scheduler import LoadFileScheduling  # type: ignore[import-untyped]
 
-from quorate.adapters.process import kernel
+from quorate.adapters.process import syscalls
 from quorate.lab.privileges import can_use_namespaces
 from quorate.runtime.overriding import override
 
@@ -132,7 +132,7 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> KeepToget
 def pytest_configure(config: pytest.Config) -> None:
     """Give each worker its own mounts. A new lab machine of another worker would copy them, and keep a disk in use."""
     if hasattr(config, "workerinput") and can_use_namespaces():
-        kernel.unshare(kernel.CLONE_NEWNS)
+        syscalls.unshare(syscalls.CLONE_NEWNS)
         subprocess.run(("mount", "--make-rslave", "/"), check=True)
 
 

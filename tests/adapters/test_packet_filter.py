@@ -13,6 +13,7 @@ from contextlib import closing, suppress
 import pytest
 from real_nodes.cable import ADDRESS, ADDRESS_6, Namespace, cable, run, six, who_has
 
+from quorate.adapters.kernel.address_probe import AddressProber
 from quorate.adapters.kernel.interfaces import (
     AddressRemoved,
     InterfaceAddress,
@@ -21,7 +22,6 @@ from quorate.adapters.kernel.interfaces import (
     NetworkChangeSocket,
     RouteSocket,
 )
-from quorate.adapters.kernel.neighbours import AddressProber
 from quorate.adapters.kernel.packet_filter import AddressGuard, AddressGuardMissing, IsolationFilter
 
 PORT = 7777

@@ -25,7 +25,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.node.config.paths import FilePaths
-from quorate.node.witness import member_age
+from quorate.node.witness import rollback_guard
 
 WHOLE = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\n{}"
 
@@ -115,6 +115,6 @@ async def test_answer_of_another_node_that_is_too_long_is_not_read_to_its_end(tm
 def test_node_that_is_near_enough_for_the_database_is_near_enough_for_all_other_requests(profile: str) -> None:
     round_trip_s = PROFILES[profile].connect_timeout_s / 2
     assert min(CONNECT_TIMEOUT_S, peers.ROUND_TRIP_TIMEOUT_S) > 2 * round_trip_s
-    assert min(NODE_QUERY_TIMEOUT_S, member_age.REQUEST_TIMEOUT_S) > 4 * round_trip_s, (
+    assert min(NODE_QUERY_TIMEOUT_S, rollback_guard.REQUEST_TIMEOUT_S) > 4 * round_trip_s, (
         "TCP, TLS, the request, and one in reserve"
     )

@@ -15,7 +15,7 @@ from quorate.model.resources.node_check import VALID_PROPERTIES_CHECK_CODE, Node
 from quorate.resources.replicated_disk.content import DiskContent
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.node_checks import content_checks
-from quorate.schema.can_run import ResourcePreflightRequest, ResourcePreflightResponse
+from quorate.schema.preflight import ResourcePreflightRequest, ResourcePreflightResponse
 
 TYPE = "generic_application"
 PROGRAM = ("--set", "user=root", "--set", "command_line=/opt/shop")

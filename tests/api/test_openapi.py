@@ -29,8 +29,8 @@ from starlette.types import Receive, Scope, Send
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.inputs import parse_body
+from quorate.api.openapi.descriptions import REQUEST_EXAMPLES
 from quorate.api.openapi.document import build_openapi_document
-from quorate.api.openapi.texts import REQUEST_EXAMPLES
 from quorate.api.routes import EVENTS_PATH, ROUTES
 from quorate.control.execution.access import Caller, Role
 from quorate.model.base import Value, encode

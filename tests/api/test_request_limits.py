@@ -22,7 +22,7 @@ from quorate.api.listeners.identity import AuthenticatingProtocol
 from quorate.api.routes import MAX_BODY_BYTES, ROUTES
 from quorate.web.app import Console
 from quorate.web.daemon_client import DaemonClient
-from quorate.web.protection import MAX_FORM_BYTES
+from quorate.web.security import MAX_FORM_BYTES
 from quorate.web.server import BrowserProtocol, console_config
 from quorate.web.sign_in_pages import SESSION_COOKIE_NAME
 

@@ -111,7 +111,7 @@ def test_suggestions_lead_from_commands_that_do_not_exist_to_those_that_do() -> 
 
 
 def test_no_option_has_a_unit_in_its_name() -> None:
-    """Options take `5s` or `2GiB`, through `cli.amounts.Amount`."""
+    """Options take `5s` or `2GiB`, through `cli.quantities.Amount`."""
     shown = (one for command in COMMANDS.values() for one in command.params if not getattr(one, "hidden", False))
     assert [name for one in shown for name in one.opts if name.endswith(("-s", "-ms", "-mb", "-hours", "-days"))] == []
 

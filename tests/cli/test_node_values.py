@@ -7,15 +7,15 @@ from pathlib import Path
 
 from in_memory.command_line import CommandLine
 
-from quorate.control.queries.can_run import build_preflight_request, merge_preflight_results
+from quorate.control.queries.resource_preflight import build_preflight_request, merge_preflight_results
 from quorate.core.membership.node_deletion import cleanup_writes
 from quorate.model.base import decode
 from quorate.model.records import Put
 from quorate.model.resources.node_check import NodeCheck, PreflightResult
-from quorate.model.resources.node_values import effective_values
+from quorate.model.resources.node_overrides import effective_values
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.host_connection import ResourceContext, build_open_message
-from quorate.schema.can_run import ResourcePreflightRequest
+from quorate.schema.preflight import ResourcePreflightRequest
 
 GENERAL = {"address": "192.0.2.80", "network": "eth1"}
 

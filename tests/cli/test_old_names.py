@@ -13,8 +13,8 @@ from command_tree import COMMANDS
 from in_memory.command_line import CommandLine
 from pages.promised_names import leaf_of, promised
 
+from quorate.cli.deprecated_names import replace_deprecated_names
 from quorate.cli.main import main
-from quorate.cli.old_names import replace_deprecated_names
 from quorate.model import old_names
 
 OF_RELEASES = {place[8:]: options for place, options in promised().items() if place.startswith("quorate ")}

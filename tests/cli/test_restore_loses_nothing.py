@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from in_memory.command_line import CommandLine, command_line
 
-from quorate.control.backup.restore_selection import RESTORABLE_PREFIXES
+from quorate.control.backup.restore_contents import RESTORABLE_PREFIXES
 from quorate.control.execution.specs import spec_class_of
 from quorate.model import keys
 from quorate.model.base import replace

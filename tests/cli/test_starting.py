@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from quorate.cli.main import main
-from quorate.cli.wait_for_service import POLL_INTERVAL_S, START_TIMEOUT_S, wait_for_daemon
+from quorate.cli.wait_for_daemon import POLL_INTERVAL_S, START_TIMEOUT_S, wait_for_daemon
 from quorate.client.endpoints import local_socket
 from quorate.node.config.paths import FilePaths
 

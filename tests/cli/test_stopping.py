@@ -7,7 +7,7 @@ import asyncio
 import pytest
 from in_memory.command_line import CommandLine
 
-from quorate.cli.stop_result import error_proves_stopped
+from quorate.cli.wait_for_stop import error_proves_stopped
 from quorate.client import CallFailed, NoConnection, Unavailable
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord

@@ -12,7 +12,7 @@ import pytest
 from in_memory.command_line import CommandLine
 
 from quorate.cli.main import main
-from quorate.cli.noun import PropertyCommand
+from quorate.cli.property_commands import PropertyCommand
 from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.model.resources.dependency import parse_dependency
 from quorate.model.resources.properties import format_property_value, parse_property_value

@@ -20,7 +20,7 @@ from quorate.client import (
     open_cluster,
 )
 from quorate.client.async_cluster import is_idempotent
-from quorate.client.links import Request
+from quorate.client.transports import Request
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent

@@ -21,9 +21,9 @@ from quorate.adapters import pki
 from quorate.adapters.contexts import ClientContext, contexts_directory, load_contexts, save_context
 from quorate.api.stream import format_event
 from quorate.client import NoConnection, OutcomeUnknown, Unavailable, open_cluster
+from quorate.client.bootstrap_request import MAX_RESPONSE_BYTES, post_once
 from quorate.client.endpoints import find_endpoints, no_connection_problem
-from quorate.client.first_request import MAX_RESPONSE_BYTES, post_once
-from quorate.client.known_servers import PinnedKeysSSLContext
+from quorate.client.key_pinning import PinnedKeysSSLContext
 from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.schema.events import Event

@@ -15,8 +15,8 @@ from servers.etcd_pki import certificates, client_context
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.errors import NoResponse, Refused
+from quorate.adapters.etcd.member_config import EtcdBinaryNotFound, find_binary
 from quorate.adapters.etcd.messages import Member, WatchCreateRequest
-from quorate.adapters.etcd.program import EtcdBinaryNotFound, find_binary
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Delete, KeyAbsent, Put
 from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreUnavailable

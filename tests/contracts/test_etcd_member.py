@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.adapters.etcd.program import (
+from quorate.adapters.etcd.member_config import (
     BUNDLED_BINARY,
     ETCD_BINARY_ENV_VAR,
     EtcdBinaryNotFound,

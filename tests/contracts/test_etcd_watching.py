@@ -7,7 +7,7 @@ from fakes.store_memory import Call, Fault, MemoryStore
 
 from quorate.adapters.etcd.errors import NoResponse, NotSent, Refused
 from quorate.adapters.etcd.messages import Event, ResponseHeader, StoredKey, WatchResponse
-from quorate.adapters.etcd.watching import WatchBroken, WatchState, range_end
+from quorate.adapters.etcd.watch_state import WatchBroken, WatchState, range_end
 from quorate.model.records import Put
 from quorate.ports.store import CommitOutcomeUnknown, RevisionCompacted, StoreAlarm, StoreUnavailable
 

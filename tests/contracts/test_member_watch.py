@@ -20,9 +20,9 @@ from quorate.core.authority.messages import Heard, Peer
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.records import Put
-from quorate.node.etcd.member_age import RollbackGuard
 from quorate.node.etcd.member_health import DATA_COMPARISON_RETRY_S, IDLE_POLL_INTERVAL_S, MemberHealthTask
 from quorate.node.etcd.port_check import PortConflictDetector
+from quorate.node.etcd.rollback_guard import RollbackGuard
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.sentinel_channel import EndProcess
 

@@ -15,7 +15,7 @@ from servers.etcd_pki import certificates
 from servers.object_servers import ACCOUNT_KEY, Kind, ObjectServers, container_sas, running_servers, write_credentials
 from servers.tcp_proxy import TcpProxy
 
-from quorate.adapters.etcd.program import MemberTls
+from quorate.adapters.etcd.member_config import MemberTls
 from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
 from quorate.model.base import encode
 from quorate.model.quorum.light_witness import HOLDER_EITHER_NODE, MAX_WITNESS_RECORD_BYTES, LightWitnessRecord

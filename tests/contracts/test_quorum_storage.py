@@ -25,7 +25,7 @@ from quorate.adapters.quorum_storage.block_device import (
     ReservationKey,
 )
 from quorate.adapters.quorum_storage.directory import DirectoryStorage
-from quorate.adapters.quorum_storage.worker import StorageIoThread
+from quorate.adapters.quorum_storage.io_thread import StorageIoThread
 from quorate.files.mounts import Mount, mount_of
 from quorate.ports.quorum_storage import (
     ClaimRefused,

@@ -15,7 +15,7 @@ from servers.etcd_members import EtcdMembers, running_members
 from servers.tcp_proxy import TcpProxy
 
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.program import EtcdBinaryNotFound, find_binary
+from quorate.adapters.etcd.member_config import EtcdBinaryNotFound, find_binary
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import (
     Delete,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.failover.leftovers import may_use_disk, misplaced_resources, resources_to_probe
+from quorate.core.failover.orphaned_resources import may_use_disk, misplaced_resources, resources_to_probe
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.maintenance import Maintenance

@@ -11,12 +11,12 @@ from in_memory.task_context import REPORT
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import DEFAULT_TIMINGS, WIDE_TIMINGS, Timings
-from quorate.core.incidents.lapses import RESUMPTION_REPORT_DELAY_S, LeaseExpiryTracker, suspension_downtime_s
+from quorate.core.incidents.lease_expiry import RESUMPTION_REPORT_DELAY_S, LeaseExpiryTracker, suspension_downtime_s
 from quorate.core.timings.member_timings import is_profile_applied, must_restart_member
 from quorate.core.timings.suspend_limits import suspend_obstacle, update_node_liveness
 from quorate.core.timings.timing_advice import short_lease_warnings, takeover_bound_s
 from quorate.model import keys
-from quorate.model.cluster.lapses import PAUSE_RETENTION_S, LeaseExpiryStatus
+from quorate.model.cluster.lease_expiry import PAUSE_RETENTION_S, LeaseExpiryStatus
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec, ProfileName
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.store_member import EtcdMemberStatus

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.control.queries.blocked import unmanaged_server_problems
+from quorate.control.queries.blocked_actions import unmanaged_server_problems
 from quorate.core.group_run.unmanaged import LeaseValidity, unmanaged_obstacle, vm_action
 from quorate.model import keys
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO

@@ -12,7 +12,7 @@ from real_nodes.hosted_processes import hosted_processes
 from quorate.adapters.alerts import RealAlertSender
 from quorate.adapters.fencing import FenceAgentRunner
 from quorate.adapters.quorum_storage.directory import DirectoryStorage
-from quorate.files.path_rights import replaceable_path_problem, writable_code_problem, writable_file_problem
+from quorate.files.path_permissions import replaceable_path_problem, writable_code_problem, writable_file_problem
 from quorate.files.path_uses import path_checks
 from quorate.model.base import replace
 from quorate.model.common_properties import PROPERTY_SCHEMAS

@@ -23,7 +23,7 @@ from quorate.adapters.etcd.http2 import Connection
 from quorate.adapters.etcd.messages import Event, ResponseHeader, StoredKey, WatchResponse
 from quorate.adapters.etcd.protobuf import decode as decode_message
 from quorate.adapters.etcd.protobuf import encode as encode_message
-from quorate.adapters.etcd.watching import WatchState
+from quorate.adapters.etcd.watch_state import WatchState
 from quorate.adapters.fencing import MAX_OUTPUT_BYTES, output_tail
 from quorate.adapters.quorum_storage.object_bucket import _describe_error
 from quorate.adapters.quorum_storage.witness_credentials import read_credentials
@@ -32,7 +32,7 @@ from quorate.api.forwarding import Forwarder
 from quorate.api.handlers.configuration_input import read_configuration
 from quorate.api.text_views import requested_text_width
 from quorate.cli.secret_files import read_secret
-from quorate.control.backup.restore_selection import BackupContents
+from quorate.control.backup.restore_contents import BackupContents
 from quorate.control.backup.secrets import restore_secrets
 from quorate.control.events.event import ClusterEvent
 from quorate.control.events.stream import EventBus

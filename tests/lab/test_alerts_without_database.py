@@ -171,7 +171,9 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
 
 def test_full_database_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # With the shipped quota, the test would have to write 2 GiB to each node.
-    source = shutil.copytree(Path(backends.__file__).parents[1], tmp_path / "quorate") / "adapters/etcd/program.py"
+    source = (
+        shutil.copytree(Path(backends.__file__).parents[1], tmp_path / "quorate") / "adapters/etcd/member_config.py"
+    )
     source.write_text(
         source.read_text().replace("QUOTA_BACKEND_BYTES = 2 * 1024**3", "QUOTA_BACKEND_BYTES = 8 * 1024**2")
     )

@@ -10,7 +10,7 @@ import pytest
 from real_nodes.under_watch import Cluster, under_watch
 
 from quorate.lab.scenario import VIRTUAL_IP as SERVICE_ADDRESS
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("curl")]
 

@@ -19,11 +19,11 @@ from real_nodes.made_labs import seen_from_here, state_directory
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.adapters.etcd.wal import read_wal_end
-from quorate.adapters.kernel.neighbours import ANNOUNCE_SCHEDULE_S
+from quorate.adapters.kernel.address_probe import ANNOUNCE_SCHEDULE_S
 from quorate.lab import backends
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, VIRTUAL_IP
-from quorate.node.etcd.member_age import load_log_positions
+from quorate.node.etcd.rollback_guard import load_log_positions
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.backup_archive import read_archive
 

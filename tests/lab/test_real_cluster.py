@@ -15,7 +15,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 from quorate.lab import failover_phases
 from quorate.lab.scenario import GROUP_NAME, group_processes
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 NODES = ("node1", "node2", "node3")

@@ -11,7 +11,7 @@ import pytest
 from in_soak import first, variant
 
 from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 pytestmark = pytest.mark.root
 

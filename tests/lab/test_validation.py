@@ -18,7 +18,7 @@ from quorate.lab.scenario import CLI_ARGV
 from quorate.node.config.settings import Settings
 from quorate.node.validation.initiator import measure_machines
 from quorate.node.validation.session import open_command_session
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 FIREWALL = """table inet firewall {
   chain arriving {

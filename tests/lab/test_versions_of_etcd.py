@@ -12,7 +12,7 @@ from real_nodes.made_labs import namespaced, quorate, seen_from_here, shown
 from real_nodes.overload import NodeLogs
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
-from quorate.adapters.etcd.program import find_binary
+from quorate.adapters.etcd.member_config import find_binary
 from quorate.lab.scenario import group_processes
 from quorate.model.quorum.etcd_versions import parse_etcd_version
 from quorate.node.etcd.release_check import read_binary_version

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quorate.model.problems import Problem, Refused
-from quorate.model.quorum.light_address import (
+from quorate.model.quorum.light_witness_address import (
     AzureAddress,
     LightWitnessAddress,
     LightWitnessKind,

@@ -12,7 +12,7 @@ import pytest
 from quorate.files import key_names
 from quorate.model.security.shared_keys import NodeKeys
 from quorate.node.keys import key_files
-from quorate.resource_host.facilities.authority import DerivedCa
+from quorate.resource_host.facilities.derived_ca import DerivedCa
 from quorate.sdk.authority import Credentials, NoCredentials
 
 FIRST = key_files.initial_keys(key_files.generate_keys("c", 1))

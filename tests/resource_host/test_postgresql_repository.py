@@ -21,11 +21,11 @@ from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
 from quorate.model.resources.replication import BackupTimes
 from quorate.resources.postgresql.backups.adoption import DataOrigin
-from quorate.resources.postgresql.backups.backups import ARCHIVER_QUERY, BackupManager, is_verification_due
 from quorate.resources.postgresql.backups.catalog import parse_catalog, parse_history
 from quorate.resources.postgresql.backups.maintenance import due_backup_type
+from quorate.resources.postgresql.backups.manager import ARCHIVER_QUERY, BackupManager, is_verification_due
+from quorate.resources.postgresql.backups.ownership import RepositoryWriter, max_restore_timeline, repository_access
 from quorate.resources.postgresql.backups.record import BackupRecord
-from quorate.resources.postgresql.backups.writer import RepositoryWriter, max_restore_timeline, repository_access
 from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.resources.postgresql.server.session import Row

@@ -11,7 +11,7 @@ import pytest
 from quorate import resources
 from quorate.resource_host.lifecycle import start_retry
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resources import long_steps
+from quorate.resources import progress
 from quorate.sdk.resource_type import Context, MissingForNow
 
 
@@ -39,10 +39,10 @@ async def test_long_steps_with_the_same_text_never_repeat_a_report(monkeypatch: 
         while len(reports) < until:  # noqa: ASYNC110 - each turn of the loop brings a report
             await asyncio.sleep(0)
 
-    monkeypatch.setattr(long_steps, "PROGRESS_INTERVAL_S", 0.0)
+    monkeypatch.setattr(progress, "PROGRESS_INTERVAL_S", 0.0)
     reports = Reports()
     for until in (2, 6):
-        await long_steps.wait_with_progress(cast("Context", reports), "copying", copy(until))
+        await progress.wait_with_progress(cast("Context", reports), "copying", copy(until))
     assert len(set(reports)) == len(reports)
 
 

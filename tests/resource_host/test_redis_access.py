@@ -30,7 +30,7 @@ from real_nodes.redis_replicas import (
     three_replicas,
 )
 
-from quorate.resource_host.facilities.authority import DerivedCa
+from quorate.resource_host.facilities.derived_ca import DerivedCa
 from quorate.resources.redis import tls_migration
 from quorate.resources.redis.resource import Redis
 from quorate.resources.redis.server import EXIT_NO_TLS_SUPPORT, TLS_ONLY_MARKER_FILE

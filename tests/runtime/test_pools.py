@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from quorate.runtime.disk_work import DiskExecutor
+from quorate.runtime.disk_executor import DiskExecutor
 from quorate.runtime.threads import ThreadCancelled, ThreadLimiter, in_thread, raise_if_cancelled, use_thread_limiter
 
 

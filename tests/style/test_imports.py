@@ -31,9 +31,9 @@ HOMES = {
         "sdk.*",
         "resources.*",
         "api.*",
-        "client.async_link",
-        "client.first_request",
-        "client.links",
+        "client.async_transport",
+        "client.bootstrap_request",
+        "client.transports",
         "node.config.settings",
     ],
     "obstore": ["adapters.quorum_storage.object_bucket", "adapters.quorum_storage.object_client"],
@@ -48,14 +48,14 @@ HOMES = {
         "web.change_pages",
         "web.dialogs",
         "web.health_pages",
-        "web.protection",
+        "web.security",
         "web.renderer",
         "web.setup_pages",
         "web.sign_in_pages",
         "web.wizards",
     ],
     "tomlkit": ["node.config.settings", "cli.*"],
-    "uvicorn": ["adapters.http_connection", "api.*", "node.service.service", "web.server"],
+    "uvicorn": ["adapters.http_connection", "api.*", "node.service.main", "web.server"],
     "yaml": ["wire.configuration_file"],
 }
 """Each large library and the modules that may import it. `x.*` means all modules below x."""
@@ -129,7 +129,7 @@ def test_loading_the_sentinel_loads_no_large_library(graph: grimp.ImportGraph) -
 
 def test_loading_the_service_loads_no_library_that_it_needs_later_or_never() -> None:
     """A new service must renew its lease first. It loads these libraries afterwards, in a thread."""
-    program = "import quorate.node.service.service, sys; print(*sys.modules)"
+    program = "import quorate.node.service.main, sys; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True).stdout.split()
     assert not {"cryptography", "httpx2"}.intersection(loaded)
 
@@ -162,7 +162,7 @@ def test_python_modules_are_started_only_by_the_module_programs() -> None:
     """
     source = Path(quorate.__file__).parent
     starts = [str(path.relative_to(source)) for path in source.rglob("*.py") if '"-m"' in path.read_text()]
-    assert starts == ["runtime/own_programs.py"]
+    assert starts == ["runtime/command_lines.py"]
 
 
 def test_wheel_has_the_scripts_and_nothing_from_outside_the_package() -> None:

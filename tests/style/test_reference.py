@@ -20,7 +20,7 @@ from quorate.model.resources.workload import DisplayResourceState, GroupState
 from quorate.model.text.formatting import humanize_identifier
 from quorate.node.config.settings import SETTING_RANGES, Settings
 from quorate.node.sentinel.node_cgroups import NODE_CPU_WEIGHT
-from quorate.runtime.own_programs import RESTART_EXIT_STATUS
+from quorate.runtime.command_lines import RESTART_EXIT_STATUS
 from quorate.runtime.process_setup import DAEMON_NICE, DAEMON_OOM_SCORE_ADJ
 from quorate.schema.checks import CheckDisplayState
 from quorate.schema.objects import NodeState

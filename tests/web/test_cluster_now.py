@@ -17,9 +17,9 @@ from quorate.control.cluster.sessions import create_session, new_session, token_
 from quorate.control.groups.group import delete_group, start_group, stop_group
 from quorate.model import keys
 from quorate.schema.objects import ClusterStatus, WhoAmI
-from quorate.web.budgets import MAX_REQUEST_COST_S, ViewRateLimiter
 from quorate.web.daemon_client import DaemonClient
 from quorate.web.live import LiveUpdates
+from quorate.web.rate_limit import MAX_REQUEST_COST_S, ViewRateLimiter
 from quorate.web.status_cache import StatusCache
 from quorate.web.view_cache import ViewCache
 

@@ -32,7 +32,7 @@ from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.scsi import commands as scsi
 from quorate.api.inputs import parse_body
 from quorate.control.backup.restore_checks import validate_backup_objects
-from quorate.control.backup.restore_selection import read_contents
+from quorate.control.backup.restore_contents import read_contents
 from quorate.control.execution.names import unknown_name_error
 from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Peer, SuspendLimits
 from quorate.core.authority.timings import FAST_TIMINGS
@@ -47,8 +47,8 @@ from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused
-from quorate.model.quorum.light_address import parse_light_witness_address
 from quorate.model.quorum.light_witness import LightWitnessRecord
+from quorate.model.quorum.light_witness_address import parse_light_witness_address
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.resources.dependency import parse_dependency
 from quorate.model.resources.workload import GroupSpec, ResourceSpec

@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
-from quorate.files.path_rights import UNSAFE_PROGRAM_HINT, writable_code_problem
+from quorate.files.path_permissions import UNSAFE_PROGRAM_HINT, writable_code_problem
 from quorate.model.base import encode
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.security.secret_mask import SecretMask, decode_complete_lines

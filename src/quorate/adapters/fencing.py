@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.files.path_rights import writable_code_problem
+from quorate.files.path_permissions import writable_code_problem
 from quorate.model.cluster.fencing import RESERVED_AGENT_PARAMETERS, is_fence_agent_name
 from quorate.model.security.secret_mask import SecretMask, decode_complete_lines
 from quorate.model.security.secret_rule import substrings_to_mask

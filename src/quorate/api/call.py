@@ -24,7 +24,7 @@ from quorate.control.execution.lookup import parse_uint
 from quorate.control.execution.names import unknown_name_error
 from quorate.control.execution.pagination import PageRequest
 from quorate.control.execution.read_context import ReadContext, run_in_thread
-from quorate.control.execution.steady_start import wait_for_new_health_checks, wait_until_stable
+from quorate.control.execution.stable_start import wait_for_new_health_checks, wait_until_stable
 from quorate.control.execution.wait import WaitCondition, WaitOutcome, wait_for
 from quorate.control.execution.worker_context import worker_for_caller
 from quorate.core.view.cluster_view import ClusterView

@@ -42,7 +42,7 @@ from quorate.control.cluster import (
     fence_devices,
     networks,
     registered_types,
-    replace_keys,
+    rotate_keys,
     sessions,
     users,
 )
@@ -206,7 +206,7 @@ _SINGLE_ROUTES: Final = (
     _administrator_route(
         "POST",
         "/v1/cluster/replace-keys",
-        command_handler(replace_keys.start_key_rotation, replace_keys.until_keys_replaced),
+        command_handler(rotate_keys.start_key_rotation, rotate_keys.until_keys_replaced),
     ),
     Route(
         "POST",

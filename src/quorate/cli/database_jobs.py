@@ -7,7 +7,7 @@ import shlex
 import time
 from typing import Final, NoReturn
 
-from quorate.cli.questions import prompt
+from quorate.cli.prompts import prompt
 from quorate.cli.session import Session, print_problem
 from quorate.cli.terminal import echo
 from quorate.model.problems import Problem, Refused, error, has_errors, warning

@@ -19,7 +19,7 @@ import sys
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.process import kernel
+from quorate.adapters.process import syscalls
 from quorate.cli.main import main as quorate
 from quorate.lab.commands import CommandRequest, ExecutionTarget
 from quorate.model.base import decode
@@ -65,7 +65,7 @@ def _serve_request(request: CommandRequest, link: int, output: int, errors: int)
     _enter(request.execution_target)
     command = os.fork()
     if command == 0:
-        kernel.set_parent_death_signal(signal.SIGKILL)
+        syscalls.set_parent_death_signal(signal.SIGKILL)
         os.close(link)
         _command(request)
     ended = os.pidfd_open(command)
@@ -85,7 +85,7 @@ def _enter(execution_target: ExecutionTarget) -> None:
     if execution_target.first_process:
         namespaces = [os.open(f"/proc/{execution_target.first_process}/ns/{name}", os.O_RDONLY) for name in NAMESPACES]
         for namespace in namespaces:
-            kernel.enter_namespace(namespace, 0)
+            syscalls.enter_namespace(namespace, 0)
             os.close(namespace)
 
 

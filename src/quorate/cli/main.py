@@ -11,9 +11,9 @@ from typing import Any
 
 import click
 
+from quorate.cli.deprecated_names import replace_deprecated_names
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.loading import load_command, prepare_command
-from quorate.cli.old_names import replace_deprecated_names
 from quorate.cli.session import Session, print_problem
 from quorate.cli.terminal import echo, replace_unprintable_characters
 from quorate.runtime.overriding import override

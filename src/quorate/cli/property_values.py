@@ -12,7 +12,7 @@ from typing import NoReturn
 from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, parse_pairs
 from quorate.model.problems import Refused, error
-from quorate.model.resources.node_values import override_property_name
+from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
 from quorate.output.property_value import split_list
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Final, Literal
 
 from quorate.cli.session import Session
-from quorate.cli.stop_result import has_node_restarted
+from quorate.cli.wait_for_stop import has_node_restarted
 from quorate.client.errors import CallFailed
 from quorate.model.base import LocalValue
 from quorate.model.problems import Refused, error

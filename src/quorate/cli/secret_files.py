@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli import questions
+from quorate.cli import prompts
 from quorate.cli.session import parse_pairs, refuse_options
 
 if TYPE_CHECKING:
@@ -71,7 +71,7 @@ def read_join_token(value: str | None, path: str | None) -> str:
 
         raise Refused([error("token_not_given_once")])
     if value == "-" and sys.stdin.isatty():
-        return questions.prompt("Token", "--token-file", is_secret=True)
+        return prompts.prompt("Token", "--token-file", is_secret=True)
     return value if value not in {None, "-"} else read_secret("token", path or "-")[0]
 
 
@@ -102,7 +102,7 @@ def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, ne
         refuse_options("with --passphrase-file", "ask")
         value = read_secret("--passphrase-file", path)[0]
     elif ask:
-        value = questions.prompt("Passphrase", "--passphrase-file", is_secret=True, twice=new)
+        value = prompts.prompt("Passphrase", "--passphrase-file", is_secret=True, twice=new)
     else:
         return ""
     try:

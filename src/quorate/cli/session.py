@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Concatenate, NoReturn, ParamSpec, TypeVar
 import click
 from click.core import ParameterSource
 
-from quorate.cli.amounts import QuantityType
 from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.quantities import QuantityType
 from quorate.cli.terminal import echo, echo_json, print_page
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ class Session:
     def cluster(self) -> Cluster:
         """Return the client for the cluster, creating it on first use."""
         if self._cluster is None:
-            from quorate.cli.wait_for_service import wait_for_daemon
+            from quorate.cli.wait_for_daemon import wait_for_daemon
             from quorate.client import Cluster
             from quorate.client.endpoints import find_endpoints, local_socket
             from quorate.node.config.paths import FilePaths

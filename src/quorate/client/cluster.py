@@ -14,7 +14,7 @@ from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 from quorate.client.async_cluster import DEFAULT_WAIT_TIMEOUT_S, AsyncCluster, AsyncPendingChange
 from quorate.client.connection import Connection
 from quorate.client.endpoints import Endpoint
-from quorate.client.links import BlockingTransport
+from quorate.client.transports import BlockingTransport
 from quorate.model.problems import Problem
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.events import Event
@@ -116,7 +116,7 @@ class Cluster:
         self.close()
 
     async def __aenter__(self) -> AsyncCluster:
-        from quorate.client.async_link import AsyncTransport
+        from quorate.client.async_transport import AsyncTransport
 
         self._connection = Connection(self._endpoints, AsyncTransport, self._retry_for_s, self._on_outdated)
         await self._connection.open()

@@ -16,9 +16,9 @@ from typing import Final, TypeVar
 
 from quorate.client.endpoints import Endpoint, context_endpoints, no_connection_problem
 from quorate.client.errors import CallFailed, NoConnection, OutcomeUnknown, Unavailable
-from quorate.client.links import NodeTransport, Request, TransportError
 from quorate.client.renewal import renew_context
 from quorate.client.responses import Response, decode_response, raise_for_status
+from quorate.client.transports import NodeTransport, Request, TransportError
 from quorate.model.base import CorruptData, MutableState, Value, decode, encode, field
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, error

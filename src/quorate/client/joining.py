@@ -16,9 +16,9 @@ from functools import partial
 from typing import Final, TypeVar
 
 from quorate.certificates import TIME_FORMAT, parse_certificate
+from quorate.client.bootstrap_request import NODE_TLS_SERVER_NAME, post_once
 from quorate.client.errors import NoConnection, OutcomeUnknown
-from quorate.client.first_request import NODE_TLS_SERVER_NAME, post_once
-from quorate.client.links import CONNECT_TIMEOUT_S
+from quorate.client.transports import CONNECT_TIMEOUT_S
 from quorate.model.base import Value
 from quorate.model.cluster.enrolment import JOIN_AFTER_EVICTION_CODE, EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused, error

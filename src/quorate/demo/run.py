@@ -16,8 +16,8 @@ from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import GROUP_NAME, Scenario
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.overriding import override
-from quorate.runtime.own_programs import python_module_argv
 
 OUTAGE_TOLERANCE_MS = 1000.0
 """How far an outage may exceed the maximum failover time, in ms, because one host runs all nodes."""

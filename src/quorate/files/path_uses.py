@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, assert_never
 
 from quorate.files.mounts import is_network_source
-from quorate.files.path_rights import (
+from quorate.files.path_permissions import (
     UNSAFE_PROGRAM_HINT,
     replaceable_path_problem,
     unsafe_symlink_problem,
@@ -24,7 +24,7 @@ from quorate.files.path_rights import (
 from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE, NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 USES_CHECKED_BEFORE_START: Final = frozenset({PathUse.ROOT_OBEYS, PathUse.ROOT_PASSES_ON})
 """Uses that the resource host checks before it calls a type. The code that opens or executes a path checks the

@@ -23,11 +23,11 @@ from quorate.adapters.process.proc import process_state
 from quorate.lab import commands
 from quorate.lab.plan import Machine
 from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 PROCESS_MODULES: Final = {
     "sentinel": "quorate.node.sentinel.sentinel",
-    "service": "quorate.node.service.service",
+    "service": "quorate.node.service.main",
     "host": "quorate.resource_host",
     "console": "quorate.web.server",
     "storage": "quorate.node.quorum.storage_process",

@@ -23,8 +23,8 @@ from quorate.files.lab_isolation import WEAK_ISOLATION_MARKER
 from quorate.files.paths import UnsafePath, locate_file
 from quorate.lab import backends, qemu
 from quorate.lab.backends import PROCESS_ROLES, Backend, Partition, error_text
+from quorate.lab.cleanup_ledger import CleanupLedger
 from quorate.lab.cluster_start import NODE_LOG_FILE, ClusterBootstrap, ProgressCallback
-from quorate.lab.ledger import CleanupLedger
 from quorate.lab.loopback import LoopbackBackend, choose_loopback_prefix
 from quorate.lab.namespaces import NamespaceBackend
 from quorate.lab.plan import (

@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from typing import BinaryIO, Final
 
 from quorate.model.base import Value, encode
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 QUORATE_ARGV: Final = python_module_argv("quorate")
 """The argv prefix of the commands that this module can run."""

@@ -23,16 +23,16 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.process import kernel
+from quorate.adapters.process import syscalls
 from quorate.lab import machine_disk, systemd_machine
-from quorate.lab.ledger import CleanupLedger, ProcessIdentity
+from quorate.lab.cleanup_ledger import CleanupLedger, ProcessIdentity
 from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT
 
 CLONE_NEWUTS: Final = 0x0400_0000
 CLONE_NEWIPC: Final = 0x0800_0000
 CLONE_NEWNET: Final = 0x4000_0000
 CLONE_NEWCGROUP: Final = 0x0200_0000
-ALL_NAMESPACES: Final = kernel.CLONE_NEWNS | kernel.CLONE_NEWPID | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWNET
+ALL_NAMESPACES: Final = syscalls.CLONE_NEWNS | syscalls.CLONE_NEWPID | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWNET
 READY_MESSAGE: Final = "ready"
 
 NETWORKS_CONNECTED_SIGNAL: Final = signal.SIGUSR1
@@ -45,7 +45,7 @@ a power loss, and is readable while the machine is off."""
 
 def main(machine: str, directory: Path, ledger: CleanupLedger, options: Sequence[str]) -> None:
     """Create a machine's namespaces, fork its init process, and record the PID for the lab's cleanup."""
-    kernel.unshare(ALL_NAMESPACES | CLONE_NEWCGROUP if options else ALL_NAMESPACES)
+    syscalls.unshare(ALL_NAMESPACES | CLONE_NEWCGROUP if options else ALL_NAMESPACES)
     parent_done, release_child = os.pipe()
     child = os.fork()
     if child == 0:

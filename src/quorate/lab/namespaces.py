@@ -17,8 +17,8 @@ from typing import Final
 
 from quorate.lab import cgroup, init_process, machine_disk, systemd_machine
 from quorate.lab.backends import SharedKernelBackend, base_environment, is_stopped, send_signal
+from quorate.lab.cleanup_ledger import CleanupLedger, ProcessIdentity
 from quorate.lab.commands import ExecutionTarget
-from quorate.lab.ledger import CleanupLedger, ProcessIdentity
 from quorate.lab.plan import (
     LEDGER_FILE,
     MACHINE_ENV_VAR,
@@ -29,8 +29,8 @@ from quorate.lab.plan import (
     Machine,
 )
 from quorate.lab.switch import Switch
+from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.overriding import override
-from quorate.runtime.own_programs import python_module_argv
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 _JOIN: Final = read_script(__file__, "join-cgroup")

@@ -15,8 +15,8 @@ from typing import Final
 
 from quorate.adapters import file_systems
 from quorate.lab import backends, machine_disk
+from quorate.lab.cleanup_ledger import CleanupLedger
 from quorate.lab.cluster import Lab
-from quorate.lab.ledger import CleanupLedger
 from quorate.lab.plan import LEDGER_FILE, LabError, Machine
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command

@@ -21,7 +21,7 @@ import uuid
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.process import kernel
+from quorate.adapters.process import syscalls
 from quorate.lab import machine_disk
 from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT
 
@@ -71,7 +71,7 @@ def start(root: Path, arguments: tuple[str, ...] = ()) -> NoReturn:
 
     `arguments` are kernel command line options that systemd reads.
     """
-    kernel.pivot_root(str(root))
+    syscalls.pivot_root(str(root))
     _mount("--make-rshared", "/")
     environment = {"container": "lxc", "PATH": DEFAULT_PATH}
     os.execve(SYSTEMD_EXECUTABLE, (SYSTEMD_EXECUTABLE, "--system", "--log-target=journal", *arguments), environment)

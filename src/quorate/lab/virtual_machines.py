@@ -21,7 +21,7 @@ from quorate.adapters.contexts import ClientContext, safe_file_name, write_conte
 from quorate.client.endpoints import DEFAULT_PORT
 from quorate.lab import backends, qemu, systemd_machine
 from quorate.lab.backends import error_text, process_role
-from quorate.lab.ledger import ProcessIdentity
+from quorate.lab.cleanup_ledger import ProcessIdentity
 from quorate.lab.namespaces import BOOT_TIMEOUT_S, NamespaceBackend, wrap_in_cgroup
 from quorate.lab.plan import (
     CLIENT_MACHINE_NAME,

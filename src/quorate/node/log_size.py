@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.log_rotation import MAX_LOG_BYTES, limit_log_size
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 CHECK_INTERVAL_S: Final = 1.0
 IDLE_CHECK_INTERVAL_S: Final = 4.0

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 
 from quorate.adapters.process.capabilities import UNNEEDED_CAPABILITIES
-from quorate.adapters.process.kernel import drop_capabilities
+from quorate.adapters.process.syscalls import drop_capabilities
 from quorate.resource_host.pausable_loop import PausableLoop
 from quorate.resource_host.runner import ResourceHostRunner
 from quorate.resource_host.settings import HostSettings

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.kernel.neighbours import AddressProber
+from quorate.adapters.kernel.address_probe import AddressProber
 from quorate.files.path_uses import path_checks
 from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult

@@ -33,8 +33,8 @@ from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.daemon_requests import DaemonRequestForwarder
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import VirtualIpManager
-from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.resource_host.facilities.bundle import Facilities
+from quorate.resource_host.facilities.derived_ca import DerivedCa
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.mounts import MountManager
 from quorate.resource_host.facilities.processes import ProcessManager
@@ -43,7 +43,6 @@ from quorate.resource_host.facilities.reservations import ScsiReservationManager
 from quorate.resource_host.facilities.start_markers import AgentAction, StartMarkerStore
 from quorate.resource_host.facilities.stored_values import StoredValuesClient
 from quorate.resource_host.facilities.units import SystemdUnitManager
-from quorate.resource_host.leftovers import StrayResourceCleaner
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.instance import PROBE_INSTANCE_ID_SUFFIX, Instance
@@ -52,6 +51,7 @@ from quorate.resource_host.program_api import ProgramApi
 from quorate.resource_host.secret_registry import SecretRegistry
 from quorate.resource_host.server import CommandConnection, CommandServer
 from quorate.resource_host.settings import HostSettings
+from quorate.resource_host.stray_resources import StrayResourceCleaner
 from quorate.resource_host.type_code import safe_text
 from quorate.resource_host.type_limits import TypeLimits
 from quorate.resource_host.watchdog_thread import WatchdogThread

@@ -19,8 +19,8 @@ import msgspec
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.packages import install_hint
+from quorate.resources.progress import wait_with_progress
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.server_processes import container_name
 from quorate.resources.shared_properties import (

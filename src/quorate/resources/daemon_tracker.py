@@ -10,7 +10,7 @@ import contextlib
 import os
 from typing import Final
 
-from quorate.files.command_code import INTERPRETER_PATTERN, WRAPPER_PROGRAMS
+from quorate.files.executed_files import INTERPRETER_PATTERN, WRAPPER_PROGRAMS
 from quorate.files.listening import process_ids
 from quorate.files.processes import Process, is_managed, read_process
 from quorate.model.text.formatting import printable_text

@@ -6,7 +6,7 @@ from typing import Final
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 from quorate.resources.server_processes import ServerKey, find_server
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow
 
 SERVER_SEARCH_TIMEOUT_S: Final = 30.0

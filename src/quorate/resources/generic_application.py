@@ -19,8 +19,8 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
+from quorate.resources.progress import wait_with_progress
 from quorate.resources.shared_properties import (
     ENVIRONMENT_PROPERTY,
     SECRET_ENVIRONMENT_PROPERTY,

@@ -24,8 +24,8 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.job_schedule import NextRun, history_cutoff_s, next_run, read_time_zone, schedule_problem
-from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
+from quorate.resources.progress import wait_with_progress
 from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, ms_property, number_property
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task

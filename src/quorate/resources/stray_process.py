@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.files.command_code import INTERPRETER_PATTERN
+from quorate.files.executed_files import INTERPRETER_PATTERN
 from quorate.model.text.formatting import printable_text
 from quorate.sdk.outside_process import OutsideProcess
 from quorate.sdk.resource_type import CannotComeOnlineHere

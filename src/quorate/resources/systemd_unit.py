@@ -13,7 +13,7 @@ from typing import ClassVar, Final
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest, TypeCharacteristic
 from quorate.model.resources.units import SERVICE_UNIT_SUFFIX, SYSTEMD_TYPE_PREFIX, is_essential_unit, unit_name_of_type
-from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.progress import wait_with_progress
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
 from quorate.sdk.units import UnitFailed, UnitMissing

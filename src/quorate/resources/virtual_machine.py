@@ -23,9 +23,9 @@ from quorate.model.resources.node_check import NOT_RUNNING_CHECK_CODE, NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.long_steps import wait_with_progress, with_timeout
 from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
+from quorate.resources.progress import wait_with_progress, with_timeout
 from quorate.resources.server_processes import MIGRATION_MARKER_URI, qemu_process
 from quorate.resources.shared_properties import number_property
 from quorate.runtime.overriding import override

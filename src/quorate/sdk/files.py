@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Final, TypeVar
 
 from quorate.files.paths import read_head
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 T = TypeVar("T")

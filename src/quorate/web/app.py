@@ -35,7 +35,6 @@ from quorate.schema.incidents import IncidentList, IncidentView
 from quorate.schema.networks import HeartbeatPathMatrix
 from quorate.schema.objects import GroupView, InterfaceList, NodeView, PlacementOptionsList, ResourceView, WhoAmI
 from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse
-from quorate.web.budgets import ViewRateLimiter
 from quorate.web.change_pages import ChangePages
 from quorate.web.daemon_client import DaemonClient, RequestFailed, history_or_empty, view_or_none
 from quorate.web.dialogs import CHANGE_WAIT_S, DialogHandler
@@ -43,7 +42,6 @@ from quorate.web.health_pages import HealthPages
 from quorate.web.live import LiveUpdates
 from quorate.web.logs import log_tail, read_log
 from quorate.web.pages.dialog import undo_path
-from quorate.web.pages.find import find_action, find_objects, find_page, find_settings, split_settings_query
 from quorate.web.pages.groups import group_list_page, group_page, has_node_columns
 from quorate.web.pages.networks import networks_page
 from quorate.web.pages.nodes import node_page, node_rows
@@ -52,10 +50,12 @@ from quorate.web.pages.pagination import CURSOR_PARAMETER, MAX_ROWS_PER_PAGE, pa
 from quorate.web.pages.problem_panel import ProblemPanel, failed_resource, group_panel, log_excerpt
 from quorate.web.pages.quorum import quorum_page
 from quorate.web.pages.resources import resource_page
+from quorate.web.pages.search import find_action, find_objects, find_page, find_settings, split_settings_query
 from quorate.web.pages.settings import setting_row, value_changes
-from quorate.web.protection import BodyLimitMiddleware, SecurityHeadersMiddleware, passes_csrf_check, read_form
+from quorate.web.rate_limit import ViewRateLimiter
 from quorate.web.renderer import Renderer
 from quorate.web.results import RecentResults
+from quorate.web.security import BodyLimitMiddleware, SecurityHeadersMiddleware, passes_csrf_check, read_form
 from quorate.web.setup_pages import SetupPages
 from quorate.web.sign_in_pages import SignInPages, session_token
 from quorate.web.status_cache import StatusCache

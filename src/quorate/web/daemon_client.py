@@ -17,10 +17,10 @@ from quorate.model.problems import Problem, error
 from quorate.runtime.http_clients import HttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse
 from quorate.schema.alerts import AlertTestResult
-from quorate.schema.can_run import ResourcePreflightResponse, preflight_request
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.events import StoreChange
 from quorate.schema.history import PastChanges
+from quorate.schema.preflight import ResourcePreflightResponse, preflight_request
 from quorate.schema.problems import ProblemDocument
 from quorate.schema.resources import NewResource
 from quorate.schema.tokens import NewTokenResponse, TokenRequest

@@ -21,7 +21,7 @@ from quorate.model.base import replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.history.changes import PastChangeView
 from quorate.model.problems import Problem, error
-from quorate.model.resources.node_values import OVERRIDE_SEPARATOR
+from quorate.model.resources.node_overrides import OVERRIDE_SEPARATOR
 from quorate.output.actions import action_effects
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeResponse

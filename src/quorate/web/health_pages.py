@@ -23,9 +23,9 @@ from quorate.web.pages.alerts import alerts_page
 from quorate.web.pages.availability import AvailabilityRow, availability_page, availability_row
 from quorate.web.pages.drills import DRILL_DESCRIPTIONS, SCHEDULE_SETTINGS, drills_page
 from quorate.web.pages.pagination import CURSOR_PARAMETER, page_links
-from quorate.web.protection import read_form
 from quorate.web.renderer import Renderer
 from quorate.web.results import OperationResult, RecentResults
+from quorate.web.security import read_form
 from quorate.web.view_cache import ViewCache
 
 AVAILABILITY_PATH: Final = "/v1/availability"

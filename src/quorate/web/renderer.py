@@ -18,8 +18,8 @@ from quorate.schema.previews import Forecast
 from quorate.web import drawing
 from quorate.web.daemon_client import DaemonClient
 from quorate.web.pages.remedies import parse_remedy
-from quorate.web.protection import csrf_token
 from quorate.web.results import RecentResults
+from quorate.web.security import csrf_token
 from quorate.web.status_cache import StatusCache
 from quorate.web.templating import create_environment
 from quorate.web.view_cache import ViewCache

@@ -12,8 +12,8 @@ from quorate.model.problems import Problem
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import SignInRequest
 from quorate.web.daemon_client import DaemonClient, RequestFailed
-from quorate.web.protection import csrf_token, is_same_origin, read_form
 from quorate.web.renderer import Renderer
+from quorate.web.security import csrf_token, is_same_origin, read_form
 from quorate.wire.console_connection import bind_session_to_address, cookie_of
 
 SESSION_COOKIE_NAME: Final = "__Host-quorate"

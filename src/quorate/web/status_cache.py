@@ -16,8 +16,8 @@ from quorate.model.base import replace
 from quorate.runtime.tasks import start_task
 from quorate.schema.events import StoreChange
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
-from quorate.web.budgets import ViewRateLimiter
 from quorate.web.daemon_client import DaemonClient, RequestFailed
+from quorate.web.rate_limit import ViewRateLimiter
 from quorate.web.view_cache import ViewCache, store_position
 
 STATUS_PATH: Final = "/v1/cluster"

@@ -13,8 +13,8 @@ from typing import Final, TypeVar, cast
 from quorate.model.base import MutableState, Value
 from quorate.runtime.tasks import start_task
 from quorate.schema.objects import WhoAmI
-from quorate.web.budgets import ViewKey, ViewRateLimiter
 from quorate.web.daemon_client import DaemonClient, RequestFailed
+from quorate.web.rate_limit import ViewKey, ViewRateLimiter
 
 V = TypeVar("V", bound=Value)
 CACHE_TTL_S: Final = 10.0

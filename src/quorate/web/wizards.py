@@ -24,16 +24,16 @@ from quorate.output.service_templates import (
     service_resources,
     validate_answers,
 )
-from quorate.schema.can_run import ResourcePreflightResponse
 from quorate.schema.changes import BatchRequest
 from quorate.schema.objects import LeaseChoice
+from quorate.schema.preflight import ResourcePreflightResponse
 from quorate.schema.previews import Preview
 from quorate.schema.resource_types import TypeList
 from quorate.schema.resources import NewResource
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.dialogs import DialogHandler, PageRenderer
 from quorate.web.pages.dialog import Dialog, FormField
-from quorate.web.pages.findings import PreflightFindings, combine_preflight_results
+from quorate.web.pages.preflight import PreflightFindings, combine_preflight_results
 from quorate.web.pages.quorum_choices import quorum_choices, quorum_dialog
 
 SERVICE_WIZARD_PATH: Final = "/make/service"

@@ -9,7 +9,7 @@ from in_memory.node_in_memory import NodeInMemory
 from quorate.adapters import pki
 from quorate.control.cluster import certificate
 from quorate.control.cluster.properties import change_cluster, rename_cluster
-from quorate.control.cluster.replace_keys import start_key_rotation
+from quorate.control.cluster.rotate_keys import start_key_rotation
 from quorate.control.cluster.users import api_endpoint_urls, server_key_hashes
 from quorate.control.groups import group_sets
 from quorate.control.nodes.evict import evict_node

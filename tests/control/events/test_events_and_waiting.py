@@ -9,7 +9,7 @@ from in_memory.commands_run import make_group, make_resource, properties_of, run
 from in_memory.node_in_memory import NodeInMemory
 
 from quorate.api.stream import event_stream
-from quorate.control.events.describe import EventDetector
+from quorate.control.events.detect import EventDetector
 from quorate.control.events.event import ClusterEvent
 from quorate.control.events.stream import EventBus
 from quorate.control.execution import wait

@@ -9,7 +9,7 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.execution import wait
-from quorate.control.execution.steady_start import RECENT_START_WINDOW_S, STABILITY_PERIOD_S, wait_until_stable
+from quorate.control.execution.stable_start import RECENT_START_WINDOW_S, STABILITY_PERIOD_S, wait_until_stable
 from quorate.control.groups import group as groups
 from quorate.model import keys
 from quorate.model.resources.properties import PropertyValue

@@ -13,7 +13,7 @@ from quorate.api.failure_reasons import failure_reasons
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import execute, new_change_context
-from quorate.control.execution.steady_start import wait_for_new_health_checks, wait_until_stable
+from quorate.control.execution.stable_start import wait_for_new_health_checks, wait_until_stable
 from quorate.control.groups import group as groups
 from quorate.control.groups import resource as resources
 from quorate.control.groups import resource_definition as resource_writing

@@ -9,7 +9,7 @@ from in_memory.commands_run import Command, make_group, refused, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.cluster import properties as cluster
-from quorate.control.cluster.replace_keys import start_key_rotation
+from quorate.control.cluster.rotate_keys import start_key_rotation
 from quorate.control.cluster.stop_and_destroy import destroy_cluster, stop_cluster
 from quorate.control.execution.executor import execute_with_snapshot, new_change_context
 from quorate.control.execution.wait import until_node_evicted

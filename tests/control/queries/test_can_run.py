@@ -10,13 +10,13 @@ from in_memory.commands_run import make_group, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.groups.resource_definition import create_resource
-from quorate.control.queries.can_run import build_preflight_request, merge_preflight_results
+from quorate.control.queries.resource_preflight import build_preflight_request, merge_preflight_results
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.can_run import ResourcePreflightRequest
+from quorate.schema.preflight import ResourcePreflightRequest
 from quorate.schema.resources import NewResource
 
 PROGRAM = ResourcePreflightRequest(type="generic_application", properties={"command_line": "/opt/shop", "user": "root"})

@@ -18,7 +18,7 @@ from quorate.control.queries.quorum import check_voter_loss, show_quorum
 from quorate.control.queries.stale_data import store_outage_problem, store_outage_remedy
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Heard, Peer, Report
-from quorate.core.quorum.outlook import forced_out_voters
+from quorate.core.quorum.quorum_health import forced_out_voters
 from quorate.core.quorum.votes import ClearForcedQuorum, NodeVote, StoreMember, VoteState, next_vote_step
 from quorate.model import keys
 from quorate.model.base import replace

@@ -14,7 +14,7 @@ from quorate.core.incidents.recorder import MAX_INCIDENT_DURATION_S, RELATED_FAI
 from quorate.core.incidents.timeline import FINAL_OUTCOME_DELAY_S
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.lapses import LeaseExpiryStatus, SuspensionReport
+from quorate.model.cluster.lease_expiry import LeaseExpiryStatus, SuspensionReport
 from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.monitoring.incident import Incident, incident_sort_key

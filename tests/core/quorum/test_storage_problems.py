@@ -7,7 +7,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.quorum.light_witness import WitnessInputs, may_remove_other_vote
 from quorate.core.quorum.light_witness_view import has_head_start
-from quorate.core.quorum.outlook import storage_problem
+from quorate.core.quorum.quorum_health import storage_problem
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageKind, QuorumStorageStatus

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.core.replication.choice import (
+from quorate.core.replication.durability import DurabilityPolicy
+from quorate.core.replication.primary_election import (
     MissingReports,
     missing_reports,
     most_advanced_node,
@@ -10,7 +11,6 @@ from quorate.core.replication.choice import (
     with_new_primary,
     without_discarded,
 )
-from quorate.core.replication.durability import DurabilityPolicy
 from quorate.model.resources.replication import (
     CommitQuorum,
     DurabilityRecord,

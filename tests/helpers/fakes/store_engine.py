@@ -37,7 +37,7 @@ FIRST_REVISION = 1
 """The revision of a database to which nothing was ever written, as in etcd."""
 
 MAX_TXN_OPS = 2048
-"""The largest number of guards, and also of writes, in one transaction. `adapters.etcd.program` sets the same value
+"""The largest number of guards, and also of writes, in one transaction. `adapters.etcd.member_config` sets the same value
 with --max-txn-ops."""
 
 MAX_REQUEST_BYTES = 1_572_864

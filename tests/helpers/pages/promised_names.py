@@ -22,9 +22,9 @@ from pages.type_reference_page import PAGE
 
 from quorate import client, model, wire
 from quorate.api.openapi.document import build_openapi_document
+from quorate.cli.deprecated_names import replace_deprecated_names
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.main import main
-from quorate.cli.old_names import replace_deprecated_names
 from quorate.core.authority.messages import Unsettled
 from quorate.core.authority.timings import Timings
 from quorate.model.base import LocalValue, MutableState

@@ -17,7 +17,7 @@ from promises import check_nothing_lost, check_one_owner
 from real_nodes.cable import CLONE_NEWNET
 from real_nodes.virtual_labs import TIMEOUT_S, Machines
 
-from quorate.adapters.process import kernel
+from quorate.adapters.process import syscalls
 from quorate.lab.plan import CLIENT_MACHINE_NAME, CONTROL_NETWORK
 
 STEP_S = 0.2
@@ -129,7 +129,7 @@ def watched(machines: Machines) -> Iterator[Beacons]:
 
     def receive() -> None:
         network = os.open(f"/proc/{client}/ns/net", os.O_RDONLY)
-        kernel.enter_namespace(network, CLONE_NEWNET)  # only this thread enters it
+        syscalls.enter_namespace(network, CLONE_NEWNET)  # only this thread enters it
         os.close(network)
         with socket.socket(type=socket.SOCK_DGRAM) as listener:
             listener.bind(_ADDRESS)

@@ -15,8 +15,8 @@ from typing import TypeVar
 
 import pytest
 
-from quorate.adapters.kernel.neighbours import AddressProber
-from quorate.adapters.process import kernel
+from quorate.adapters.kernel.address_probe import AddressProber
+from quorate.adapters.process import syscalls
 
 CLONE_NEWNET = 0x4000_0000
 ADDRESS = "192.0.2.77"
@@ -44,7 +44,7 @@ class Namespace:
         def work() -> None:
             descriptor = os.open(f"/run/netns/{self.name}", os.O_RDONLY)
             try:
-                kernel.enter_namespace(descriptor, CLONE_NEWNET)
+                syscalls.enter_namespace(descriptor, CLONE_NEWNET)
                 results.append(act())
             except BaseException as problem:  # noqa: BLE001 - handed to the test
                 results.append(problem)

@@ -19,7 +19,7 @@ from own_user import OWN_USER
 
 from quorate.adapters.program_cgroups import Controller, LimitsUnavailable, find_controllers
 from quorate.model.resources.properties import PropertyValue
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.wire.handles import Answer, Handle, HandleMessageDecoder, Register, Release
 from quorate.wire.handles import encode as encode_handle
 from quorate.wire.host_channel import (

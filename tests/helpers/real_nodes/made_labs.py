@@ -16,7 +16,7 @@ import pytest
 from own_user import OWN_USER
 from real_nodes.logs_of_failed_tests import ends_of_logs
 
-from quorate.adapters.etcd.program import ETCD_BINARY_ENV_VAR, find_binary
+from quorate.adapters.etcd.member_config import ETCD_BINARY_ENV_VAR, find_binary
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR

@@ -16,7 +16,7 @@ from real_nodes.real_processes import has_ended, wait_until
 from quorate.model.base import decode
 from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
 from quorate.node.setup.create import SetupOptions, create_cluster
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.schema.objects import ClusterStatus
 
 SETTINGS = """

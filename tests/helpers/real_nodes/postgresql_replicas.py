@@ -16,7 +16,7 @@ from servers.postgresql_programs import PROGRAM_DIRECTORY, PROGRAMS, VERSION
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import resolve_properties
-from quorate.resource_host.facilities.authority import DerivedCa
+from quorate.resource_host.facilities.derived_ca import DerivedCa
 from quorate.resources.postgresql.config.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.resource import Postgresql
 from quorate.sdk.memory import MemoryContext, MemoryValues, World

@@ -17,7 +17,7 @@ from real_nodes.hosted_processes import hosted_processes
 from quorate.files.key_names import HEARTBEAT_KEY_BYTES
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import resolve_properties
-from quorate.resource_host.facilities.authority import DerivedCa
+from quorate.resource_host.facilities.derived_ca import DerivedCa
 from quorate.resources.redis.access import CLUSTER_USER
 from quorate.resources.redis.manifest import MANIFEST
 from quorate.resources.redis.resource import Redis

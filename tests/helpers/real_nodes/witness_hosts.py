@@ -12,7 +12,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 TIMEOUT_S = 60.0
 

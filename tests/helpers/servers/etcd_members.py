@@ -21,7 +21,7 @@ from pathlib import Path
 import httpx2
 from servers.etcd_pki import client_context
 
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, etcd_argv, find_binary
+from quorate.adapters.etcd.member_config import MemberSettings, MemberTls, etcd_argv, find_binary
 from quorate.model.base import replace
 from quorate.node.etcd.release_check import read_binary_version
 

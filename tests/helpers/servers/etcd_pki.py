@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from quorate.adapters.etcd.program import MemberTls
+from quorate.adapters.etcd.member_config import MemberTls
 from quorate.runtime.tls_socket import patch_socket_leak
 
 _SIGNS_CERTIFICATES = x509.KeyUsage(False, False, False, False, False, True, False, False, False)

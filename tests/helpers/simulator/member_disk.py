@@ -2,7 +2,7 @@
 
 The database itself is one engine (`simulator.store`). This module simulates that every acknowledged write is on a
 majority of disks, and that a disk can be replaced by an older copy. The simulated member follows the same rules as
-`node.etcd.member_age`.
+`node.etcd.rollback_guard`.
 """
 
 from __future__ import annotations

@@ -19,7 +19,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
 from quorate.model.base import encode
 from quorate.node.etcd.member import archived_directories
-from quorate.node.etcd.member_age import BlockedMember, blocked_member_file, load_log_positions
+from quorate.node.etcd.rollback_guard import BlockedMember, blocked_member_file, load_log_positions
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
 

@@ -22,7 +22,7 @@ from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
 

@@ -18,12 +18,12 @@ from real_nodes import stand_ins
 from user_folders import Directories
 
 from quorate.lab import backends, cgroup
+from quorate.lab.cleanup_ledger import CleanupLedger, ProcessIdentity
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.ledger import CleanupLedger, ProcessIdentity
 from quorate.lab.loopback import LoopbackBackend
 from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR, LOOPBACK_PREFIX_ENV_VAR, LabError, Machine
+from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.overriding import override
-from quorate.runtime.own_programs import python_module_argv
 
 QUORATE = (sys.executable, "-c", "from quorate.cli.main import main; main(prog_name='quorate')")
 
@@ -195,7 +195,7 @@ def test_lab_without_root_uses_directories_and_loopback_addresses(directory: Pat
     machine = lab.machine(1)
     with pytest.MonkeyPatch.context() as environment:
         environment.setenv("PYTHONPATH", str(programs))
-        backends.start(lab.backend, machine, python_module_argv("quorate.node.service.service"), tmp_path / "log")
+        backends.start(lab.backend, machine, python_module_argv("quorate.node.service.main"), tmp_path / "log")
     tick = threading.Event()
     while not lab.status()[0][0].processes.get("service"):
         tick.wait(0.01)

@@ -15,13 +15,13 @@ from real_nodes.made_labs import seen_from_here, sync_disk
 
 from quorate.lab import backends, cgroup
 from quorate.lab.backends import is_stopped
+from quorate.lab.cleanup_ledger import ProcessIdentity
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.ledger import ProcessIdentity
 from quorate.lab.outages import find_outages, find_split_brain, read_probes
 from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR, LabError
 from quorate.lab.probes.probing import run_prober
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 pytestmark = pytest.mark.root
 
@@ -215,7 +215,7 @@ def test_machine_that_ended_by_itself_starts_again_although_its_network_still_ex
 def test_processes_of_a_node_can_be_paused_and_killed_by_role(lab: Lab) -> None:
     for module in (
         "quorate.node.sentinel.sentinel",
-        "quorate.node.service.service",
+        "quorate.node.service.main",
         "quorate.resource_host",
         "quorate.resource_host",
     ):

@@ -14,7 +14,7 @@ import pytest
 
 from quorate.lab.outages import Probe, read_probes
 from quorate.lab.probes.protocols import parse_http_response, parse_query_response
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 ENOUGH = 40
 """Connections after which a test has seen enough: more than the prober opens within one time limit."""

@@ -20,10 +20,10 @@ from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
-from quorate.node.etcd.member_age import RollbackGuard
 from quorate.node.etcd.member_health import MemberHealthTask
 from quorate.node.etcd.member_rebuild import MemberRebuildTask
 from quorate.node.etcd.port_check import PortConflictDetector
+from quorate.node.etcd.rollback_guard import RollbackGuard
 from quorate.wire.sentinel_channel import RunProcess
 
 SETTINGS = Settings(etcd="/bin/true")

@@ -14,7 +14,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.paths import FilePaths
-from quorate.node.etcd.member_age import RollbackGuard
+from quorate.node.etcd.rollback_guard import RollbackGuard
 from quorate.ports.store import StoreUnavailable
 from quorate.wire.sentinel_channel import EndProcess
 

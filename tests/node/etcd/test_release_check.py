@@ -16,7 +16,7 @@ from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.release_check import check_etcd, check_version, parse_version
 from quorate.node.setup.create import SetupOptions, create_cluster
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.wire.join_token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken, encode_token
 
 QUORATE = python_module_argv("quorate")

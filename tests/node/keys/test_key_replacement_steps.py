@@ -10,7 +10,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world, node_spec
 from in_memory.task_context import GivenContext, logged
 
 from quorate.adapters import pki
-from quorate.control.cluster.replace_keys import start_key_rotation
+from quorate.control.cluster.rotate_keys import start_key_rotation
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Heard, Peer
@@ -22,7 +22,7 @@ from quorate.model.cluster.nodes import EvictedNode, NodeSpec
 from quorate.model.security.shared_keys import KeyRotation, KeyRotationProgress, split_pem_bundle
 from quorate.node.keys import key_files
 from quorate.node.keys.certificate_renewal import CA_EXPIRY_WARNING_DAYS, CertificateRenewalTask
-from quorate.node.keys.key_replacement import CHECKS_PER_FALLBACK_FETCH, KeyRotationTask
+from quorate.node.keys.key_rotation_task import CHECKS_PER_FALLBACK_FETCH, KeyRotationTask
 from quorate.node.setup.join import load_or_create_key
 from quorate.schema.cluster import KeysResponse
 

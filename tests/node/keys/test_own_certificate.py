@@ -27,8 +27,8 @@ from quorate.node.keys.certificate_renewal import (
     CertificateRenewalTask,
     check_certificate_not_before,
 )
+from quorate.node.keys.local_certificate import renew_certificate
 from quorate.node.keys.node_certificate import RENEW_BEFORE_EXPIRY_DAYS, renewal_reason
-from quorate.node.keys.own_certificate import renew_certificate
 from quorate.node.setup.create import SetupOptions, create_cluster
 
 

@@ -9,8 +9,8 @@ from in_memory.node_context import SmallNode
 
 from quorate.adapters.etcd.messages import Member
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.node.quorum.light_temporary_member import TemporaryMemberRunner
 from quorate.node.quorum.light_witness import LightWitnessTask
+from quorate.node.quorum.light_witness_member import TemporaryMemberRunner
 
 OTHER = NodeSpec(node=2, name="n2", fabric_address="127.0.0.2")
 
@@ -21,7 +21,7 @@ def lists(monkeypatch: pytest.MonkeyPatch, *members: Member) -> None:
     async def answer(*_: object) -> tuple[Member, ...]:
         return members
 
-    monkeypatch.setattr("quorate.node.quorum.light_temporary_member.fetch_members", answer)
+    monkeypatch.setattr("quorate.node.quorum.light_witness_member.fetch_members", answer)
 
 
 async def test_only_a_temporary_member_that_was_started_is_logged_as_started(

@@ -16,7 +16,7 @@ from quorate.model.base import encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Put
-from quorate.node.service.forced_elsewhere import abandon_replaced_store, split_brain_problems
+from quorate.node.service.forced_quorum import abandon_replaced_store, split_brain_problems
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.watcher import SCHEMA_VERSION_RECORD, Watcher
 from quorate.ports.store import StoreUnavailable

@@ -18,7 +18,7 @@ from quorate.model.records import StorePosition, WatchBatch, WatchEvent
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_renewal import CA_EXPIRY_WARNING_DAYS
 from quorate.node.log import log
-from quorate.node.service.service import Daemon
+from quorate.node.service.main import Daemon
 from quorate.node.setup.create import SetupOptions, create_cluster
 from quorate.wire.sentinel_channel import QUORUM_STORAGE_PROCESS
 

@@ -36,7 +36,7 @@ from quorate.node.tasks.backups import BackupTask
 from quorate.node.tasks.retention import RetentionTask
 from quorate.node.tasks.store_snapshot import StoreSnapshotTask
 from quorate.ports.store import StoreAlarm
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.schema.changes import PropertyChange
 from quorate.wire.backup_archive import read_archive, serialize_entries, sha256_hex, write_archive
 

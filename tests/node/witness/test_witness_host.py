@@ -40,7 +40,7 @@ from quorate.node.quorum.witness_check import WitnessHostMonitor
 from quorate.node.setup import join_witness
 from quorate.node.witness import witness_host
 from quorate.node.witness.files import WitnessDirectory, find_witness_directory, witness_root
-from quorate.node.witness.member_age import WitnessRollbackGuard
+from quorate.node.witness.rollback_guard import WitnessRollbackGuard
 from quorate.node.witness.status import leave_cluster, witness_states
 from quorate.node.witness.witness_host import WitnessMemberRunner
 

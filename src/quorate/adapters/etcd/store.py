@@ -27,7 +27,7 @@ from quorate.adapters.etcd.messages import (
     TxnRequest,
     TxnResponse,
 )
-from quorate.adapters.etcd.watching import WatchBroken, WatchState, decode_key, encode_key, range_end
+from quorate.adapters.etcd.watch_state import WatchBroken, WatchState, decode_key, encode_key, range_end
 from quorate.model.records import (
     CommitResult,
     Guard,

@@ -11,7 +11,7 @@ import pwd
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from quorate.adapters.process import kernel
+from quorate.adapters.process import syscalls
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +42,7 @@ class Account:
     def impersonate(self) -> Iterator[None]:
         """Switch this root process's effective user and groups to this account for the `with` block."""
         uid, gid, groups = os.geteuid(), os.getegid(), os.getgroups()
-        death_signal = kernel.get_parent_death_signal()  # changing the UID clears the parent-death signal
+        death_signal = syscalls.get_parent_death_signal()  # changing the UID clears the parent-death signal
         os.initgroups(self.name, self.gid)
         os.setegid(self.gid)
         os.seteuid(self.uid)
@@ -53,4 +53,4 @@ class Account:
             os.setegid(gid)
             os.setgroups(groups)
             if death_signal:
-                kernel.set_parent_death_signal(death_signal)
+                syscalls.set_parent_death_signal(death_signal)

@@ -13,7 +13,7 @@ import os
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process import kernel
+from quorate.adapters.process import syscalls
 
 GUARD_PERL_SCRIPT: Final = """
 $0 = "quorate-sandbox";
@@ -39,12 +39,12 @@ def hide_logind() -> None:
     """
     if not (_SYSTEMD / "system").is_dir():
         return
-    kernel.mount("none", "/run", "none", kernel.MS_REC | kernel.MS_SLAVE)
+    syscalls.mount("none", "/run", "none", syscalls.MS_REC | syscalls.MS_SLAVE)
     names = {path.name for path in _SYSTEMD.iterdir()} - _LOGIN_MANAGER
     original = os.open(_SYSTEMD, os.O_PATH | os.O_CLOEXEC)
-    kernel.mount("tmpfs", str(_SYSTEMD), "tmpfs", kernel.MS_NOSUID | kernel.MS_NODEV)
+    syscalls.mount("tmpfs", str(_SYSTEMD), "tmpfs", syscalls.MS_NOSUID | syscalls.MS_NODEV)
     _SYSTEMD.chmod(0o755)
     (_SYSTEMD / _ORIGINAL).mkdir()
-    kernel.mount(f"/proc/self/fd/{original}", str(_SYSTEMD / _ORIGINAL), "none", kernel.MS_BIND)
+    syscalls.mount(f"/proc/self/fd/{original}", str(_SYSTEMD / _ORIGINAL), "none", syscalls.MS_BIND)
     for name in names:  # symlinks stay valid if systemd replaces its sockets
         (_SYSTEMD / name).symlink_to(f"{_ORIGINAL}/{name}")

@@ -24,7 +24,7 @@ import time
 from pathlib import Path
 from typing import Final, assert_never
 
-from quorate.adapters.process import kernel
+from quorate.adapters.process import syscalls
 from quorate.adapters.process.account import Account
 from quorate.adapters.process.init_process import fork_init_process, namespace_flags
 from quorate.adapters.process.output import RATE_LIMIT_PERIOD_S, OutputWriter
@@ -72,7 +72,7 @@ def main() -> None:
     _lift_host_limits()
     control = socket.socket(fileno=int(sys.argv[2]))
     control.set_inheritable(False)
-    kernel.set_parent_death_signal(signal.SIGKILL)
+    syscalls.set_parent_death_signal(signal.SIGKILL)
     if os.getppid() != int(sys.argv[3]):
         return  # the host died before the signal was set
     signal.signal(signal.SIGINT, signal.SIG_IGN)
@@ -96,7 +96,7 @@ class _Helper:
     def __init__(self, control: socket.socket, lease: LeaseReader | None) -> None:
         self._control = control
         self._lease = lease
-        kinds = namespace_flags() | (kernel.CLONE_NEWNS if mounts_are_shared() else 0)
+        kinds = namespace_flags() | (syscalls.CLONE_NEWNS if mounts_are_shared() else 0)
         self._is_weak = has_weak_isolation(quorate_environment())
         self._namespaces = SandboxNamespaces(
             0 if self._is_weak else kinds, os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
@@ -160,7 +160,7 @@ class _Helper:
         try:
             match request:
                 case OpenSandbox(cgroup):
-                    kinds = self._namespaces.flags & kernel.CLONE_NEWNS if cgroup else self._namespaces.flags
+                    kinds = self._namespaces.flags & syscalls.CLONE_NEWNS if cgroup else self._namespaces.flags
                     fork_init_process(kinds, cgroup, *files)
                 case AdoptSandbox(sandbox, cgroup):
                     handle = self._sandboxes[sandbox] = files.pop()

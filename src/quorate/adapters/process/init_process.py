@@ -19,7 +19,7 @@ import signal
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.process import guard_process, kernel
+from quorate.adapters.process import guard_process, syscalls
 
 PERL_PATH: Final = "/usr/bin/perl"
 READY_MESSAGE: Final = "ready"
@@ -41,7 +41,7 @@ def namespace_flags() -> int:
 
     Without root, a PID namespace also requires a user namespace.
     """
-    return kernel.CLONE_NEWPID | (0 if os.geteuid() == 0 else kernel.CLONE_NEWUSER)
+    return syscalls.CLONE_NEWPID | (0 if os.geteuid() == 0 else syscalls.CLONE_NEWUSER)
 
 
 def fork_init_process(flags: int, cgroup: str, wake: int, status: int) -> None:
@@ -52,7 +52,7 @@ def fork_init_process(flags: int, cgroup: str, wake: int, status: int) -> None:
     """
     user, group = os.geteuid(), os.getegid()
     try:
-        if kernel.fork_sibling(flags) == 0:
+        if syscalls.fork_sibling(flags) == 0:
             _become_init_process(flags, cgroup, wake, status, user, group)
     except OSError as problem:
         os.write(status, f"0\n{_explain(problem, user)}\n".encode())
@@ -73,16 +73,16 @@ def _become_init_process(flags: int, cgroup: str, wake: int, status: int, user: 
         # /proc is still the resource host's, so this is the PID as the host sees it.
         os.write(status, f"{os.readlink('/proc/self')}\n".encode())  # noqa: PTH115 - fewer steps in this process
         if not cgroup:  # a guard must outlive the host
-            kernel.set_parent_death_signal(signal.SIGKILL)
-        if flags & kernel.CLONE_NEWUSER:
+            syscalls.set_parent_death_signal(signal.SIGKILL)
+        if flags & syscalls.CLONE_NEWUSER:
             Path("/proc/self/setgroups").write_text("deny")
             Path("/proc/self/uid_map").write_text(f"{user} {user} 1")
             Path("/proc/self/gid_map").write_text(f"{group} {group} 1")
-        if flags & kernel.CLONE_NEWNS and cgroup:
+        if flags & syscalls.CLONE_NEWNS and cgroup:
             guard_process.hide_logind()
-        elif flags & kernel.CLONE_NEWNS:
-            kernel.mount("none", "/proc", "none", kernel.MS_PRIVATE)  # all other mounts still propagate to the node
-            kernel.mount("proc", "/proc", "proc", kernel.MS_NOSUID | kernel.MS_NODEV | kernel.MS_NOEXEC)
+        elif flags & syscalls.CLONE_NEWNS:
+            syscalls.mount("none", "/proc", "none", syscalls.MS_PRIVATE)  # all other mounts still propagate to the node
+            syscalls.mount("proc", "/proc", "proc", syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         os.setsid()
         os.chdir("/")

@@ -19,9 +19,9 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
+from quorate.adapters.process.helper_client import ProcessHelper
 from quorate.adapters.process.machine_sandbox import open_machine_sandbox
 from quorate.adapters.process.pipes import PipeReader
-from quorate.adapters.process.process_helper import ProcessHelper
 from quorate.adapters.process.program_output import ProgramOutput
 from quorate.adapters.process.requests import MAX_REQUEST_BYTES, OpenSandbox, ReadOutput, StartProgram, encode
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox

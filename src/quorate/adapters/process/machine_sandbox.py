@@ -24,7 +24,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.process_helper import PROCESS_EXIT_TIMEOUT_S, ProcessHelper
+from quorate.adapters.process.helper_client import PROCESS_EXIT_TIMEOUT_S, ProcessHelper
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, StartProgram
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
 from quorate.files.cgroups import (

@@ -11,8 +11,8 @@ import os
 import select
 from collections.abc import Callable
 
+from quorate.adapters.process.helper_client import ProcessHelper
 from quorate.adapters.process.pipes import LineBuffer, PipeReader
-from quorate.adapters.process.process_helper import ProcessHelper
 from quorate.adapters.process.requests import ReadOutput, create_secrets_memfd
 
 

@@ -21,12 +21,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.process import kernel, subreaper
+from quorate.adapters.process import subreaper, syscalls
 from quorate.adapters.process.account import Account
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.requests import SendSignals, StartProgram
-from quorate.files.command_code import MAX_SHEBANG_BYTES
-from quorate.files.path_rights import UNSAFE_PROGRAM_HINT, writable_code_problem
+from quorate.files.executed_files import MAX_SHEBANG_BYTES
+from quorate.files.path_permissions import UNSAFE_PROGRAM_HINT, writable_code_problem
 
 _CHANGED_SIGNALS: Final = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
 """Signals that the helper or Python ignores. A program would inherit that disposition."""
@@ -48,27 +48,27 @@ class SandboxNamespaces:
 
         Raises OSError. The child passes its errors to `report`.
         """
-        if self.flags & kernel.CLONE_NEWUSER:
+        if self.flags & syscalls.CLONE_NEWUSER:
             # A user namespace cannot be left again, so an intermediate child enters it.
             if os.fork() == 0:
                 _run_and_exit(lambda: self._act_in_child(init_process, action, report), report)
             return
-        kernel.enter_namespace(init_process, kernel.CLONE_NEWPID)  # affects only future children
+        syscalls.enter_namespace(init_process, syscalls.CLONE_NEWPID)  # affects only future children
         try:
             if os.fork() == 0:
                 _run_and_exit(lambda: self._enter_mounts(init_process, action), report)
         finally:
-            kernel.enter_namespace(self.own_pid_namespace, kernel.CLONE_NEWPID)
+            syscalls.enter_namespace(self.own_pid_namespace, syscalls.CLONE_NEWPID)
 
     def _enter_mounts(self, init_process: int, action: Callable[[], object]) -> None:
-        if self.flags & kernel.CLONE_NEWNS:
-            kernel.enter_namespace(init_process, kernel.CLONE_NEWNS)
+        if self.flags & syscalls.CLONE_NEWNS:
+            syscalls.enter_namespace(init_process, syscalls.CLONE_NEWNS)
         action()
 
     def _act_in_child(
         self, init_process: int, action: Callable[[], object], report: Callable[[OSError], object]
     ) -> None:
-        kernel.enter_namespace(init_process, self.flags)
+        syscalls.enter_namespace(init_process, self.flags)
         if os.fork() == 0:
             _run_and_exit(action, report)
         with contextlib.suppress(ChildProcessError):  # SIGCHLD is ignored, so this call only waits
@@ -113,8 +113,8 @@ def start_program_in_cgroup(
     """
 
     def fork_and_wait() -> None:
-        if namespaces.flags & kernel.CLONE_NEWNS:
-            kernel.enter_namespace(guard, kernel.CLONE_NEWNS)
+        if namespaces.flags & syscalls.CLONE_NEWNS:
+            syscalls.enter_namespace(guard, syscalls.CLONE_NEWNS)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         pid = os.fork()
         if pid == 0:
@@ -137,7 +137,7 @@ def start_program_below_subreaper(
 
     def fork_and_reap() -> None:
         os.setsid()
-        kernel.become_subreaper()
+        syscalls.become_subreaper()
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         os.dup2(init_process, 0)
         os.dup2(status, 1)
@@ -156,7 +156,7 @@ def start_program_below_subreaper(
 def _die_with(parent: int) -> None:
     """Have the kernel kill this process when `parent` exits. Do nothing if `parent` is 0."""
     if parent:
-        kernel.set_parent_death_signal(signal.SIGKILL)
+        syscalls.set_parent_death_signal(signal.SIGKILL)
         if os.getppid() != parent:
             raise OSError("it has ended")
 
@@ -207,7 +207,7 @@ def _exec_program(request: StartProgram, wake: int | None, report: int, output: 
         if files := request.open_files:
             do_step(f"limit of {files} open files", lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (files, files)))
         if not request.has_network:
-            do_step("network namespace", lambda: kernel.unshare(kernel.CLONE_NEWNET))
+            do_step("network namespace", lambda: syscalls.unshare(syscalls.CLONE_NEWNET))
         if request.user:
             step = f"user {request.user}"
             account = Account.lookup(request.user)
@@ -218,7 +218,7 @@ def _exec_program(request: StartProgram, wake: int | None, report: int, output: 
                     os.chown(request.socket, account.uid, -1)
             account.become()
         if not request.allow_new_privileges:
-            do_step("no new privileges", kernel.set_no_new_privs)
+            do_step("no new privileges", syscalls.set_no_new_privs)
         do_step("sandbox", lambda: _die_with(dies_with))
         os.umask(0o022)
         do_step(f"working directory {request.working_folder}", lambda: os.chdir(request.working_folder))

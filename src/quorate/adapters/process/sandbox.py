@@ -14,10 +14,10 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final, TypeVar
 
+from quorate.adapters.process.helper_client import ProcessHelper, wait_for_exit
 from quorate.adapters.process.init_process import READY_MESSAGE, SANDBOX_EMPTY_MESSAGE
 from quorate.adapters.process.pipes import LineBuffer, PipeReader, read_until
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.adapters.process.process_helper import ProcessHelper, wait_for_exit
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, SendSignals, StartProgram
 from quorate.runtime.tasks import start_task
 

@@ -12,8 +12,8 @@ import contextlib
 import os
 import signal
 
+from quorate.adapters.process.helper_client import ProcessHelper, wait_for_exit
 from quorate.adapters.process.proc import children_of, start_time_ticks
-from quorate.adapters.process.process_helper import ProcessHelper, wait_for_exit
 from quorate.adapters.process.sandbox import ALL_PROCESSES, Sandbox
 from quorate.adapters.process.subreaper import STARTED_MESSAGE_PREFIX
 from quorate.runtime.overriding import override

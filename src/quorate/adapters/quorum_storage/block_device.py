@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Final, Protocol
 
 from quorate.adapters.quorum_storage import claim_block
-from quorate.adapters.quorum_storage.worker import StorageIoThread
+from quorate.adapters.quorum_storage.io_thread import StorageIoThread
 from quorate.adapters.scsi.commands import ReservationConflict, ScsiError
 from quorate.adapters.scsi.disks import Disk, DiskNotReservable
 from quorate.adapters.scsi.shared_disk import SharedDisk

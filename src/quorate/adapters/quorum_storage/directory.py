@@ -22,9 +22,9 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.quorum_storage import claim_block
-from quorate.adapters.quorum_storage.worker import StorageIoThread
+from quorate.adapters.quorum_storage.io_thread import StorageIoThread
 from quorate.files.mounts import Mount, mount_of
-from quorate.files.path_rights import replaceable_path_problem, unsafe_symlink_problem, writable_file_problem
+from quorate.files.path_permissions import replaceable_path_problem, unsafe_symlink_problem, writable_file_problem
 from quorate.files.paths import read_head, try_fsync_directory
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error

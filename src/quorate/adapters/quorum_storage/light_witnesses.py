@@ -12,7 +12,7 @@ from quorate.adapters.quorum_storage.witness_credentials import read_credentials
 from quorate.adapters.quorum_storage.witness_objects import CAS_TEST_WRITER_COUNT, ObjectStoreWitness
 from quorate.adapters.quorum_storage.witness_share import FileShareWitness
 from quorate.model.problems import Problem, Refused
-from quorate.model.quorum.light_address import LightWitnessKind, ShareAddress, parse_light_witness_address
+from quorate.model.quorum.light_witness_address import LightWitnessKind, ShareAddress, parse_light_witness_address
 from quorate.ports.light_witness import LightWitness
 
 T = TypeVar("T")

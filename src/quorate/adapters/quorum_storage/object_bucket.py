@@ -20,8 +20,8 @@ from urllib.parse import urlsplit
 from quorate.adapters.quorum_storage.object_client import ObjectStoreClient, open_object_store
 from quorate.adapters.quorum_storage.witness_credentials import ObjectStoreCredentials
 from quorate.model.base import LocalValue
-from quorate.model.quorum.light_address import AzureAddress, S3Address
 from quorate.model.quorum.light_witness import MAX_WITNESS_RECORD_BYTES
+from quorate.model.quorum.light_witness_address import AzureAddress, S3Address
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import ThreadLimiter, in_thread, use_thread_limiter
 

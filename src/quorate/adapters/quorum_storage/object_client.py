@@ -13,7 +13,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final, cast
 
 from quorate.adapters.quorum_storage.witness_credentials import ObjectStoreCredentials
-from quorate.model.quorum.light_address import AzureAddress, S3Address
+from quorate.model.quorum.light_witness_address import AzureAddress, S3Address
 
 if TYPE_CHECKING:
     from obstore.store import (

@@ -17,7 +17,7 @@ import shutil
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.quorum_storage.worker import StorageIoThread
+from quorate.adapters.quorum_storage.io_thread import StorageIoThread
 from quorate.files.paths import locate_file, open_regular, read_head, try_fsync_directory
 from quorate.model.base import decode, encode
 from quorate.model.problems import Problem, error

@@ -15,7 +15,7 @@ from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error
 from quorate.ports.worker import WorkerName
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.tasks import start_task
 

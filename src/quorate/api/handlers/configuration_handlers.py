@@ -32,9 +32,9 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.names import full_name
 from quorate.ports.worker import by_reference
 from quorate.runtime.threads import in_thread
-from quorate.schema.can_run import ResourcePreflightRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.configuration import Configuration, ConfigurationDifference, ConfigurationRequest, ConfigurationText
+from quorate.schema.preflight import ResourcePreflightRequest
 from quorate.wire.configuration_file import ParsedConfigurationFile, serialize_configuration
 
 MAX_PLAN_ATTEMPTS: Final = 20

@@ -17,7 +17,7 @@ from quorate.model.resources.database_jobs import (
     DatabaseJobStatus,
     substitute_group_name,
 )
-from quorate.model.resources.node_values import effective_values
+from quorate.model.resources.node_overrides import effective_values
 
 
 async def start_or_poll_database_job(call: ApiCall[DatabaseJobRequest]) -> DatabaseJobStatus:

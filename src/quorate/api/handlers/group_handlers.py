@@ -17,7 +17,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.clone_rules import clone_problems
 from quorate.control.execution.executor import commit_command, execute
 from quorate.control.execution.lookup import find_group, find_node, find_or_refuse, find_resource
-from quorate.control.execution.steady_start import FIRST_HEALTH_CHECK_WAIT_S, wait_for_new_health_checks
+from quorate.control.execution.stable_start import FIRST_HEALTH_CHECK_WAIT_S, wait_for_new_health_checks
 from quorate.control.groups import group as groups
 from quorate.control.groups import move as moving
 from quorate.control.groups import resource_definition
@@ -31,9 +31,9 @@ from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.probation import health_check_digest
 from quorate.runtime.threads import in_thread
-from quorate.schema.can_run import preflight_request
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MaintenanceRequest, MoveRequest
+from quorate.schema.preflight import preflight_request
 from quorate.schema.properties import SetPropertiesRequest
 from quorate.schema.resource_types import RegisterTypeRequest, TypeList, TypeView
 from quorate.schema.resources import NewResource, ResourceChange

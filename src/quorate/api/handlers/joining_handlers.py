@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.api.call import ApiCall, NoInput
-from quorate.control.cluster.replace_keys import key_rotation_outcome
+from quorate.control.cluster.rotate_keys import key_rotation_outcome
 from quorate.control.execution.change import ChangeContext, Transaction
 from quorate.control.execution.executor import TemporarilyRefused, execute, execute_with_snapshot, new_change_context
 from quorate.control.execution.wait import wait_for

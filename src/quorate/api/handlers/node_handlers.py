@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from quorate.api.call import ApiCall, NoInput, changed_node_number
-from quorate.control.cluster import replace_keys as replacing_keys
+from quorate.control.cluster import rotate_keys as replacing_keys
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused

@@ -12,7 +12,7 @@ from quorate.model.base import replace
 from quorate.model.problems import warning
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
-from quorate.runtime.disk_work import DiskExecutor
+from quorate.runtime.disk_executor import DiskExecutor
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.changes import ChangeResponse
 

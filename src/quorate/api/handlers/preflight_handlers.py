@@ -9,9 +9,9 @@ from typing import Any, Final
 from quorate.api.call import ApiCall
 from quorate.control.execution.executor import TemporarilyRefused
 from quorate.control.groups.already_running import RunningProbeResult
+from quorate.control.groups.property_preflight import preflight_problems, properties_for_preflight
 from quorate.control.groups.replicated_disks import disks_by_device
-from quorate.control.groups.value_preflight import preflight_problems, properties_for_preflight
-from quorate.control.queries import can_run as checks
+from quorate.control.queries import resource_preflight as checks
 from quorate.core.placement.replicas import possible_owner_nodes
 from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, encode, replace
@@ -23,14 +23,14 @@ from quorate.model.resources.node_check import (
     PreflightRequest,
     PreflightResult,
 )
-from quorate.model.resources.node_values import effective_values
+from quorate.model.resources.node_overrides import effective_values
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replicated_disks import drbd_device_path
 from quorate.model.resources.units import unit_name_of_type
 from quorate.model.resources.workload import ResourceSpec
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
-from quorate.schema.can_run import ResourcePreflightRequest, ResourcePreflightResponse
+from quorate.schema.preflight import ResourcePreflightRequest, ResourcePreflightResponse
 
 FIRST_RESPONSE_TIMEOUT_S: Final = 2.0
 """Timeout for the first response, in seconds. A busy machine needs a second to start the check process."""

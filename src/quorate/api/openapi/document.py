@@ -14,7 +14,13 @@ from typing import Any, Final
 import msgspec
 
 from quorate.api.call import NoInput
-from quorate.api.openapi.texts import API_DESCRIPTION, ERROR_RESPONSES, OPENAPI_TAGS, REQUEST_EXAMPLES, tag_for_path
+from quorate.api.openapi.descriptions import (
+    API_DESCRIPTION,
+    ERROR_RESPONSES,
+    OPENAPI_TAGS,
+    REQUEST_EXAMPLES,
+    tag_for_path,
+)
 from quorate.api.query_parameters import QUERY_PARAMETERS
 from quorate.api.routes import EVENT_PARAMETERS, EVENTS_PATH, ROUTES, Route
 from quorate.control.execution.access import Role

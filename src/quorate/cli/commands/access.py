@@ -7,8 +7,8 @@ from pathlib import Path
 
 import click
 
-from quorate.cli.amounts import QuantityType
-from quorate.cli.questions import prompt
+from quorate.cli.prompts import prompt
+from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo

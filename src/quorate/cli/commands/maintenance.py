@@ -7,7 +7,7 @@ from typing import Final
 
 import click
 
-from quorate.cli.amounts import QuantityType
+from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, change_command, refuse_options
 
 MAINTENANCE_MESSAGES: Final = defaultdict(

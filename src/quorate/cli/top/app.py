@@ -15,7 +15,7 @@ from quorate.cli.top.feed import ClusterFeed
 from quorate.cli.top.row_list import RowList
 from quorate.cli.top.rows import STATE_ICONS, ViewScope, build_rows
 from quorate.client import AsyncCluster, CallFailed
-from quorate.client.async_link import AsyncTransport
+from quorate.client.async_transport import AsyncTransport
 from quorate.client.connection import Connection
 from quorate.client.endpoints import find_endpoints
 from quorate.model.base import Value

@@ -16,6 +16,7 @@ from quorate.control.backup.restore_checks import (
     validate_backup_objects,
     validate_with_custom_types,
 )
+from quorate.control.backup.restore_contents import BackupContents, read_contents, translate_node_numbers
 from quorate.control.backup.restore_nodes import lost_label_problems, unrestored_setting_warnings
 from quorate.control.backup.restore_plan import (
     RestoreBatchResult,
@@ -28,7 +29,6 @@ from quorate.control.backup.restore_plan import (
     next_batch,
     removal_problems,
 )
-from quorate.control.backup.restore_selection import BackupContents, read_contents, translate_node_numbers
 from quorate.control.backup.secrets import restore_secrets
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.control.backup.restore_selection import BackupContents
+from quorate.control.backup.restore_contents import BackupContents
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import guards_for_corrupt_records, store_read_error
 from quorate.control.execution.lookup import guard_intent

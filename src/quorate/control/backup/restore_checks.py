@@ -11,7 +11,7 @@ import re
 from collections.abc import Container, Iterable, Iterator
 from typing import Final
 
-from quorate.control.backup.restore_selection import BackupContents
+from quorate.control.backup.restore_contents import BackupContents
 from quorate.control.cluster.alert_receivers import receiver_problems
 from quorate.control.cluster.checks import check_problems
 from quorate.control.cluster.fault_domains import validate_parent_domain

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from quorate.control.backup.restore_selection import RESTORED_NODE_PROPERTIES, BackupContents
+from quorate.control.backup.restore_contents import RESTORED_NODE_PROPERTIES, BackupContents
 from quorate.control.execution.group_state import removed_label_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name

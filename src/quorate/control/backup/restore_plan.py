@@ -14,14 +14,14 @@ from __future__ import annotations
 from collections.abc import Container, Mapping
 from typing import Final, Literal, TypeVar
 
+from quorate.control.backup.restore_contents import BackupContents
 from quorate.control.backup.restore_nodes import changed_node_specs
-from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.cluster.heartbeat_settings import timing_problems, with_profile_transition
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import ChangeContext, Transaction, delete, put, with_audit_record
 from quorate.control.execution.group_state import is_group_offline
 from quorate.control.execution.lookup import guard_group, guard_intent
-from quorate.control.execution.node_values import with_node_names
+from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.groups.checkpoints import checkpoint_deletions, resource_data_deletions
 from quorate.control.groups.requirements import deletion_guards, deletion_problems
 from quorate.core.authority.authority_view import Versioned

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from quorate.control.backup.restore_selection import BackupContents
+from quorate.control.backup.restore_contents import BackupContents
 from quorate.control.execution.secret_values import (
     H,
     command_to_set_secret,

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.certificates import Certificate, parse_certificate
 from quorate.control.cluster.properties import cluster_record
-from quorate.control.cluster.replace_keys import key_rotation_outcome, latest_key_generation
+from quorate.control.cluster.rotate_keys import key_rotation_outcome, latest_key_generation
 from quorate.control.execution.change import (
     ChangeContext,
     ChangeResult,

@@ -10,7 +10,7 @@ import posixpath
 from typing import Final, get_args
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
-from quorate.control.execution.disk_users import disk_in_use_problems
+from quorate.control.execution.disk_conflicts import disk_in_use_problems
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import unknown_value_error
 from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS, has_majority

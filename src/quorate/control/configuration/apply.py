@@ -27,7 +27,7 @@ from quorate.control.configuration.resources import apply_resources
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.names import ambiguous_name_error, name_in_use_error
-from quorate.control.execution.node_values import with_node_names
+from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.specs import cached_spec, cached_spec_dict, diff_object, spec_class_of
 from quorate.control.groups.resource_definition import validate_with_type

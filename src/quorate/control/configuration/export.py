@@ -10,7 +10,7 @@ from typing import Protocol, TypeVar
 
 from quorate.control.cluster import alert_receivers
 from quorate.control.cluster.checks import check_settings_dict
-from quorate.control.execution.node_values import with_node_names
+from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import SecretHolder, command_to_set_secret
 from quorate.control.groups.group_sets import group_or_set_name

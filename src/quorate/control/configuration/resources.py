@@ -7,7 +7,7 @@ from functools import partial
 
 from quorate.control.configuration.commands import ApplyCommandRunner, reset_omitted_settings
 from quorate.control.configuration.export import export_resource
-from quorate.control.execution.node_values import with_canonical_node_names, with_node_names
+from quorate.control.execution.per_node_properties import with_canonical_node_names, with_node_names
 from quorate.control.groups import checkpoints, resource_definition
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys

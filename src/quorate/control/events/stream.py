@@ -15,7 +15,7 @@ from itertools import islice
 from typing import Final, Protocol
 
 from quorate.control.events.changed_groups import GroupChangeTracker
-from quorate.control.events.describe import EventDetector
+from quorate.control.events.detect import EventDetector
 from quorate.control.events.event import ClusterEvent
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import parse_uint

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from quorate.control.execution.node_values import key_with_node_name
+from quorate.control.execution.per_node_properties import key_with_node_name
 from quorate.control.execution.secret_values import without_secret_values
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView

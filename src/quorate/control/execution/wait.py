@@ -21,8 +21,8 @@ from quorate.control.execution.group_state import (
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.failover.clones import instance_stop_blocker
 from quorate.core.failover.decide import decide_group
+from quorate.core.failover.failover_limits import failover_limit, uncleared_failovers
 from quorate.core.failover.initial_data import has_initial_data_failed, initial_data_wait_reason
-from quorate.core.failover.limit import failover_limit, uncleared_failovers
 from quorate.core.membership.eviction_steps import unmovable_groups, vote_removal_obstacle
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState

@@ -13,7 +13,7 @@ from uuid import UUID, uuid5
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_group, find_resource, guard_intent
-from quorate.control.execution.node_values import with_canonical_node_names, with_node_names
+from quorate.control.execution.per_node_properties import with_canonical_node_names, with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import decrypt_resource_secrets
 from quorate.control.groups.checkpoints import add_checkpoint

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, error, quote_name, warning
-from quorate.model.resources.node_values import effective_values
+from quorate.model.resources.node_overrides import effective_values
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE, drbd_device_path, drbd_port
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.text.formatting import join_names

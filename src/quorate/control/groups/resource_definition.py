@@ -12,11 +12,11 @@ from ipaddress import ip_address
 from typing import Final
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
-from quorate.control.execution.disk_users import disk_conflict_problems
+from quorate.control.execution.disk_conflicts import disk_conflict_problems
 from quorate.control.execution.group_state import assignment_of, representative_resource, resource_status
 from quorate.control.execution.lookup import find_group, find_nodes, find_or_refuse, find_resource, guard_group
 from quorate.control.execution.names import name_in_use_error, name_problems, unusable_type_error
-from quorate.control.execution.node_values import with_canonical_node_names, with_node_names, with_node_numbers
+from quorate.control.execution.per_node_properties import with_canonical_node_names, with_node_names, with_node_numbers
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import with_secrets
 from quorate.control.groups.already_running import RunningProbeResult, already_running_problems
@@ -50,7 +50,7 @@ from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import unchanged_guard
 from quorate.model.resources.clones import instance_id
 from quorate.model.resources.dependency import DependencyExpression
-from quorate.model.resources.node_values import (
+from quorate.model.resources.node_overrides import (
     OVERRIDE_SEPARATOR,
     effective_values,
     override_property_name,

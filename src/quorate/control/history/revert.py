@@ -25,7 +25,7 @@ from quorate.control.execution.specs import (
     spec_name,
 )
 from quorate.control.history.past_changes import ChangeHistory, RecordedChange, read_history
-from quorate.control.history.revert_steps import RevertTarget, revert_commands
+from quorate.control.history.revert_commands import RevertTarget, revert_commands
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.history.changes import JsonObject, KeyEdit

@@ -24,7 +24,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE_SCHEMA, find_common_property
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error
-from quorate.model.resources.node_values import override_property_name
+from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec

@@ -11,7 +11,7 @@ import ipaddress
 import math
 from typing import Final, Literal
 
-from quorate.control.cluster.replace_keys import latest_key_generation
+from quorate.control.cluster.rotate_keys import latest_key_generation
 from quorate.control.execution.change import ChangeContext, Transaction, no_change, put, with_audit_record
 from quorate.control.execution.credentials import valid_credentials
 from quorate.control.execution.names import name_in_use_error, name_problems

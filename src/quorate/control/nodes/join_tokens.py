@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Container
 from typing import Final, Literal
 
-from quorate.control.cluster.replace_keys import latest_key_generation
+from quorate.control.cluster.rotate_keys import latest_key_generation
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit_record
 from quorate.control.execution.context import Context
 from quorate.control.execution.credentials import valid_credentials

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import ipaddress
 
-from quorate.control.cluster.replace_keys import latest_key_generation
+from quorate.control.cluster.rotate_keys import latest_key_generation
 from quorate.control.execution.change import ChangeContext, Transaction, delete, no_change, put, with_audit_record
 from quorate.control.execution.names import name_problems
 from quorate.control.nodes.join import check_token, expiry_and_skew_problems, token_creator_guards

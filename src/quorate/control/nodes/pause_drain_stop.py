@@ -16,7 +16,7 @@ from quorate.control.groups.writes import change_node_intent
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.state import node_obstacle
-from quorate.core.quorum.outlook import can_renew_without_store, keeps_quorum_without, surviving_voters
+from quorate.core.quorum.quorum_health import can_renew_without_store, keeps_quorum_without, surviving_voters
 from quorate.core.quorum.vote_of_stopping_node import must_give_up_vote
 from quorate.core.quorum.votes import majority_of
 from quorate.core.view.cluster_view import ClusterView

@@ -16,7 +16,7 @@ from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.quorum.light_witness_view import may_continue_alone
-from quorate.core.quorum.outlook import voter_name
+from quorate.core.quorum.quorum_health import voter_name
 from quorate.core.quorum.votes import majority_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys

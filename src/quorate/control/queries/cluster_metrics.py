@@ -19,7 +19,7 @@ from quorate.core.eligibility.checks import check_report
 from quorate.core.explain.replicas import backup_problems, describe_replicas
 from quorate.core.incidents.interruptions import interruption_cause
 from quorate.core.membership.versions import functional_level
-from quorate.core.quorum.outlook import quorum_summary
+from quorate.core.quorum.quorum_health import quorum_summary
 from quorate.core.view.clones import healthy_instance_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name

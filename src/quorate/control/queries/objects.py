@@ -17,8 +17,8 @@ from quorate.control.execution.lookup import (
     find_or_refuse,
     find_resource,
 )
-from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.pagination import UNPAGINATED_REQUEST, PageRequest, paginate_by_name
+from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.execution.read_context import ReadContext, TypedReadContext, cache_freshness, format_rfc3339
 from quorate.control.groups.group_sets import group_or_set_name
 from quorate.control.groups.resource_definition import type_defaults
@@ -32,7 +32,7 @@ from quorate.core.authority.step_context import attestation_of
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.health_check import describe_check_state
 from quorate.core.explain.replicas import describe_replicas
-from quorate.core.failover.limit import uncleared_failovers
+from quorate.core.failover.failover_limits import uncleared_failovers
 from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.membership.admission_rules import is_quarantine_overridden
 from quorate.core.membership.quarantine import failures_of, quarantine_of
@@ -45,7 +45,7 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, to_property_values
 from quorate.model.problems import Problem, Refused
 from quorate.model.resources.dependency import format_dependency
-from quorate.model.resources.node_values import override_property_name
+from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.properties import format_property_value
 from quorate.model.resources.workload import Reason, ResourceSpec, display_state, should_be_online
 from quorate.schema.objects import (

@@ -13,7 +13,7 @@ from quorate.control.execution.read_context import cache_freshness, not_formed_e
 from quorate.control.execution.wait import are_votes_settled
 from quorate.control.queries.stale_data import STORE_OUTAGE_CODES
 from quorate.core.quorum.light_witness_view import light_witness_problem, record_holder
-from quorate.core.quorum.outlook import (
+from quorate.core.quorum.quorum_health import (
     QUORUM_RESOURCE_NAME,
     WITNESS_HOST_NAME,
     QuorumSummary,

@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.control.execution.read_context import ReadContext
 from quorate.core.authority.messages import Report
-from quorate.core.quorum.outlook import QUORUM_RESOURCE_NAME
+from quorate.core.quorum.quorum_health import QUORUM_RESOURCE_NAME
 from quorate.core.quorum.recovery import ForceQuorumPlan
 from quorate.core.quorum.votes import has_majority
 from quorate.model.cluster.nodes import NodeSpec

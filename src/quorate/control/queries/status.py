@@ -7,7 +7,7 @@ from functools import partial
 
 from quorate.control.cluster.certificate import custom_certificate_warnings
 from quorate.control.cluster.checks import failed_check_warnings
-from quorate.control.cluster.replace_keys import key_rotation_warnings
+from quorate.control.cluster.rotate_keys import key_rotation_warnings
 from quorate.control.cluster.users import certificate_expiry_warnings
 from quorate.control.execution.read_context import ReadContext, cache_freshness, not_formed_error
 from quorate.control.groups.checkpoints import checkpoint_save_errors
@@ -16,7 +16,7 @@ from quorate.control.groups.placement_warnings import violated_placement_warning
 from quorate.control.local_time import decision_time_at, format_at_time, format_local_time
 from quorate.control.nodes.rebuild_member import etcd_member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
-from quorate.control.queries.blocked import (
+from quorate.control.queries.blocked_actions import (
     failed_stop_problems,
     fence_secret_warnings,
     pending_fencing_problems,
@@ -35,8 +35,8 @@ from quorate.control.queries.quorum import forced_quorum_warning
 from quorate.control.queries.resource_types import type_version_warnings
 from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.core.alerts.local_alerts import receiver_filter_problems
-from quorate.core.explain.arrival import describe_down_cause
 from quorate.core.explain.commits import blocked_commits
+from quorate.core.explain.placement_cause import describe_down_cause
 from quorate.core.explain.remedies import (
     is_admission_refused,
     runs_without_admission,
@@ -71,7 +71,7 @@ from quorate.core.membership.versions import (
 from quorate.core.network.blocked_heartbeats import find_blocked_pairs
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.outlook import quorum_summary, storage_problem, storage_vote_obstacle, voter_name
+from quorate.core.quorum.quorum_health import quorum_summary, storage_problem, storage_vote_obstacle, voter_name
 from quorate.core.timings.member_timings import has_majority_without, outdated_members
 from quorate.core.timings.timing_advice import (
     lease_choice_warnings,

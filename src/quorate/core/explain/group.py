@@ -12,11 +12,11 @@ from collections.abc import Mapping
 
 from quorate.core.eligibility.checks import check_obstacle
 from quorate.core.eligibility.missing_types import type_version_skew
-from quorate.core.explain.arrival import PlacementCause, placement_cause_of
 from quorate.core.explain.clones import describe_instances, describe_withdrawal
 from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.health_check import describe_check_state, failing_check_remedy
 from quorate.core.explain.pending_decision import pending_decisions_of
+from quorate.core.explain.placement_cause import PlacementCause, placement_cause_of
 from quorate.core.explain.remedies import (
     step_to_end_maintenance,
     steps_to_bring_node_up,
@@ -29,8 +29,13 @@ from quorate.core.explain.replicas import failing_replicas
 from quorate.core.explain.resource import describe_next_restart, describe_offline_dependencies
 from quorate.core.failover.decision import incarnation_of
 from quorate.core.failover.failback import failback_obstacles
+from quorate.core.failover.failover_limits import (
+    failover_limit,
+    next_failover_at_s,
+    recent_failovers,
+    requested_failover_reason,
+)
 from quorate.core.failover.initial_data import CREATING_DATA_MESSAGE, initial_data_wait_reason, is_creating_initial_data
-from quorate.core.failover.limit import failover_limit, next_failover_at_s, recent_failovers, requested_failover_reason
 from quorate.core.failover.lost_owner import cold_start_wait
 from quorate.core.failover.on_hold import HOLD_SETTING_CODES
 from quorate.core.fencing.required_proof import fencing_shortfall

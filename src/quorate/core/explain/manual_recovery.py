@@ -11,8 +11,8 @@ from typing import Final
 
 from quorate.core.explain.remedies import step_to_end_maintenance, steps_to_make_nodes_eligible
 from quorate.core.explain.replica_remedies import initial_data_remedies, missing_replica_remedies
+from quorate.core.failover.failover_limits import failover_backoff_s, requested_failover_reason
 from quorate.core.failover.initial_data import initial_data_wait_reason
-from quorate.core.failover.limit import failover_backoff_s, requested_failover_reason
 from quorate.core.failover.on_hold import HOLD_SETTING_CODES
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState

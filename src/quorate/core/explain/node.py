@@ -8,8 +8,8 @@ explanation names the rule that excludes this node or prefers another node.
 from __future__ import annotations
 
 from quorate.core.authority.step_context import attestation_of
-from quorate.core.explain.arrival import describe_down_cause, placement_cause_of
 from quorate.core.explain.pending_decision import pending_decisions_of
+from quorate.core.explain.placement_cause import describe_down_cause, placement_cause_of
 from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_enable_move
 from quorate.core.membership.admission_rules import is_quarantine_overridden
 from quorate.core.membership.quarantine import quarantine_of

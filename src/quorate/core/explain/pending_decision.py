@@ -6,7 +6,7 @@ differ from what the coordinator does. Without a coordinator, it says what a coo
 
 from __future__ import annotations
 
-from quorate.core.explain.arrival import placement_cause_of
+from quorate.core.explain.placement_cause import placement_cause_of
 from quorate.core.failover.decide import decide_group
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.group_run.start_order import StartOrder

@@ -19,7 +19,7 @@ from quorate.core.network.blocked_heartbeats import are_path_reports_staggered, 
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.filters import Requirements, missing_capacity, requirements_of, violated_constraint
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.outlook import quorum_summary, voter_name
+from quorate.core.quorum.quorum_health import quorum_summary, voter_name
 from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS, MAX_VOTERS
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name

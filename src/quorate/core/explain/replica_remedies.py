@@ -13,7 +13,7 @@ from quorate.core.failover.replica_reports import (
 )
 from quorate.core.fencing.required_proof import unfenced_primaries
 from quorate.core.placement.replicas import durability_policy_of
-from quorate.core.replication.choice import missing_reports, without_never_primary
+from quorate.core.replication.primary_election import missing_reports, without_never_primary
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
 from quorate.model.resources.database_jobs import POSTGRESQL_TYPE

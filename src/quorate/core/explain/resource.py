@@ -9,7 +9,7 @@ from quorate.core.eligibility.missing_types import type_version_skew
 from quorate.core.explain.clones import describe_withdrawal
 from quorate.core.explain.health_check import check_warnings, describe_check_state, failing_check_remedy
 from quorate.core.explain.pending_decision import describe_start_delay
-from quorate.core.failover.limit import next_failover_at_s
+from quorate.core.failover.failover_limits import next_failover_at_s
 from quorate.core.group_run.probation import known_good_digests
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.group_run.restart_policy import retry_backoff_s

@@ -19,7 +19,7 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
-from quorate.core.failover.limit import failover_backoff_s, failover_limit
+from quorate.core.failover.failover_limits import failover_backoff_s, failover_limit
 from quorate.core.failover.lost_owner import autostart_obstacle
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.fencing.required_proof import fencing_shortfall

@@ -18,7 +18,7 @@ from quorate.core.eligibility.checks import check_obstacle
 from quorate.core.failover import failback as returning
 from quorate.core.failover.adopted_data import move_to_adopted_data
 from quorate.core.failover.clones import decide_instances, move_to_required_instances
-from quorate.core.failover.companions import move_with_colocated_groups
+from quorate.core.failover.colocation import move_with_colocated_groups
 from quorate.core.failover.decision import (
     NO_CHANGE,
     DecisionResult,
@@ -28,14 +28,14 @@ from quorate.core.failover.decision import (
     stop_assignment,
 )
 from quorate.core.failover.failed_check import blocking_failed_check, move_off_failing_node
-from quorate.core.failover.initial_data import move_to_initial_data
-from quorate.core.failover.limit import (
+from quorate.core.failover.failover_limits import (
     MAX_BACKOFF_STEPS,
     failover_limit,
     next_failover_at_s,
     recent_failovers,
     requested_failover_reason,
 )
+from quorate.core.failover.initial_data import move_to_initial_data
 from quorate.core.failover.lost_owner import decide_after_owner_loss
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.failover.moves import (

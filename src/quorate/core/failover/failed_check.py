@@ -15,9 +15,9 @@ from quorate.core.eligibility.checks import (
     failed_check_reports,
     has_passed_since_failure,
 )
-from quorate.core.failover.companions import move_with_colocated_groups
+from quorate.core.failover.colocation import move_with_colocated_groups
 from quorate.core.failover.decision import DecisionResult, assignment_result, incarnation_of, stop_assignment
-from quorate.core.failover.limit import failed_node_retry_at_s
+from quorate.core.failover.failover_limits import failed_node_retry_at_s
 from quorate.core.placement.choose import choose_node, rank_nodes
 from quorate.core.placement.filters import INTER_GROUP_REASON_CODES
 from quorate.core.placement.state import PlacementState

@@ -11,7 +11,7 @@ from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.fencing.available_proof import can_fence_automatically
 from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.placement.choose import rank_nodes
-from quorate.core.quorum.outlook import keeps_quorum_without
+from quorate.core.quorum.quorum_health import keeps_quorum_without
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.resources.workload import is_desired_online

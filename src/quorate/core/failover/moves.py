@@ -14,7 +14,7 @@ from quorate.core.failover.decision import (
     stop_assignment,
 )
 from quorate.core.failover.failed_check import blocking_failed_check
-from quorate.core.failover.limit import requested_failover_reason
+from quorate.core.failover.failover_limits import requested_failover_reason
 from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.filters import CONSTRAINT_REASON_CODES, requirements_of, violated_constraint

@@ -2,7 +2,7 @@
 
 A group with a replicated resource never goes directly from one owner to another, because the new owner's replica may
 lack acknowledged changes. It first gets an assignment of the phase *choose*, under which nothing of the group runs. The
-replicas then report their positions under the number of this assignment. `core.replication.choice` says when there are
+replicas then report their positions under the number of this assignment. `core.replication.primary_election` says when there are
 enough reports, and which replica has every change.
 
 If reports stay missing, an operator can continue without them (`GroupIntent.accepted_loss`). The resource property
@@ -34,7 +34,7 @@ from quorate.core.fencing.required_proof import unfenced_primaries
 from quorate.core.placement.choose import choose_node, placement_violation, rank_nodes
 from quorate.core.placement.replicas import durability_policy_of, is_primary_running
 from quorate.core.placement.state import PlacementState
-from quorate.core.replication.choice import (
+from quorate.core.replication.primary_election import (
     missing_reports,
     most_advanced_node,
     with_new_primary,

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.core.placement.replicas import has_replica
-from quorate.core.replication.choice import MissingReports, missing_reports, reported_positions
+from quorate.core.replication.primary_election import MissingReports, missing_reports, reported_positions
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import node_name

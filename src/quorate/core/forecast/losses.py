@@ -15,7 +15,7 @@ from quorate.core.fencing.available_proof import can_fence_automatically
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.forecast.replicas import groups_losing_required_replicas
 from quorate.core.forecast.simulate import ForecastBaseline, ForecastStep, ForecastStepKind, Prediction, predict
-from quorate.core.quorum.outlook import can_renew_without_store, failure_tolerance_after, keeps_quorum_without
+from quorate.core.quorum.quorum_health import can_renew_without_store, failure_tolerance_after, keeps_quorum_without
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys

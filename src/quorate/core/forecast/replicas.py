@@ -8,7 +8,7 @@ from quorate.core.explain.commits import missing_standbys
 from quorate.core.failover.decision import PrimaryChange
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.placement.replicas import has_replica, is_far_behind, is_stalled, lag_of, primary_status
-from quorate.core.replication.choice import missing_reports
+from quorate.core.replication.primary_election import missing_reports
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, replace

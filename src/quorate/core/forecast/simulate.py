@@ -22,7 +22,7 @@ from quorate.core.forecast.simulate_owner import is_assignment_satisfied, simula
 from quorate.core.membership.admission_rules import admission_obstacle
 from quorate.core.membership.quarantine import quarantined_joining_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.outlook import keeps_quorum_without
+from quorate.core.quorum.quorum_health import keeps_quorum_without
 from quorate.core.view.clones import healthy_instance_nodes, is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime

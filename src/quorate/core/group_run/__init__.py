@@ -8,7 +8,7 @@ resource hosts, and `resource_run` keeps the state of one resource.
 from __future__ import annotations
 
 from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
-from quorate.core.group_run.resource_run import ResourceTracker
+from quorate.core.group_run.resource_tracker import ResourceTracker
 from quorate.core.group_run.run import GroupController
 
 __all__ = ["BringOnline", "Command", "ForceOffline", "GroupController", "ResourceTracker", "TakeOffline", "UpdateSpec"]

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from quorate.core.group_run.resource_run import ResourceTracker
+from quorate.core.group_run.resource_tracker import ResourceTracker
 from quorate.model.resources.workload import FAILED_STATES, STOPPED_STATES, ResourceSpec
 
 

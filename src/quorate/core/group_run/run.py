@@ -14,9 +14,9 @@ from typing import assert_never
 from quorate.core.group_run import restart_policy
 from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
 from quorate.core.group_run.durations import StartStopDurations
-from quorate.core.group_run.failing import failover_reason, terminate_failed_resources
 from quorate.core.group_run.order import ResourceOrder
-from quorate.core.group_run.resource_run import ResourceTracker
+from quorate.core.group_run.resource_failures import failover_reason, terminate_failed_resources
+from quorate.core.group_run.resource_tracker import ResourceTracker
 from quorate.core.group_run.withdrawal import TrafficWithdrawal
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import replace

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.core.eligibility.checks import checks_fixed_by_move, has_passed_since_failure
-from quorate.core.group_run.resource_run import ResourceTracker
+from quorate.core.group_run.resource_tracker import ResourceTracker
 from quorate.core.view.clones import healthy_instance_nodes, is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue

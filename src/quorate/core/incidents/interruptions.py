@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.core.failover.maintenance import find_maintenance
-from quorate.core.incidents.lapses import (
+from quorate.core.incidents.lease_expiry import (
     ResumptionTracker,
     restart_duration_s,
     seconds_since_stop,
@@ -20,7 +20,7 @@ from quorate.core.incidents.lapses import (
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue
-from quorate.model.cluster.lapses import SuspensionReport
+from quorate.model.cluster.lease_expiry import SuspensionReport
 from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES, Interruption, InterruptionCause
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import (

@@ -6,11 +6,11 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Final
 
-from quorate.core.incidents.lapses import has_exceeded_suspend_limit, kill_reason
+from quorate.core.incidents.lease_expiry import has_exceeded_suspend_limit, kill_reason
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
-from quorate.model.cluster.lapses import SuspensionReport
+from quorate.model.cluster.lease_expiry import SuspensionReport
 from quorate.model.messages.events import TIMELINE_ENTRIES
 from quorate.model.messages.message import fill_template
 from quorate.model.monitoring.incident import Incident, IncidentCause, IncidentEntry, IncidentOutcome, PhaseDurations

@@ -14,11 +14,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
-from quorate.core.failover.limit import failover_limit, uncleared_failovers
+from quorate.core.failover.failover_limits import failover_limit, uncleared_failovers
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.group_run.restart_policy import BACKOFF_RESET_S
 from quorate.core.incidents.interruptions import is_out_of_service
-from quorate.core.incidents.lapses import (
+from quorate.core.incidents.lease_expiry import (
     ResumptionTracker,
     restart_duration_s,
     seconds_since_stop,
@@ -33,7 +33,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
-from quorate.model.cluster.lapses import SuspensionReport
+from quorate.model.cluster.lease_expiry import SuspensionReport
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.monitoring.incident import Incident
 from quorate.model.resources.clones import INSTANCE_SEPARATOR

@@ -6,14 +6,14 @@
 from __future__ import annotations
 
 from quorate.core.failover.decide import decide_group
-from quorate.core.failover.limit import requested_failover_reason
+from quorate.core.failover.failover_limits import requested_failover_reason
 from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.failover.on_hold import HOLD_SETTING_CODES
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.membership.quarantine import has_uncounted_failure, quarantine_of
 from quorate.core.membership.versions import incompatibility_reason
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.outlook import quorum_summary
+from quorate.core.quorum.quorum_health import quorum_summary
 from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS, has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime

@@ -15,7 +15,7 @@ from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.cluster.nodes import EvictedNode, EvictionRequest, NodeSpec
 from quorate.model.records import Delete, Guard, Put, Write, unchanged_guard
-from quorate.model.resources.node_values import override_node
+from quorate.model.resources.node_overrides import override_node
 from quorate.model.security.shared_keys import next_rotation
 
 MAX_CLEANUP_WRITES: Final = 500

@@ -13,7 +13,7 @@ from quorate.core.quorum.votes import has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.cluster.lapses import PAUSE_RETENTION_S
+from quorate.model.cluster.lease_expiry import PAUSE_RETENTION_S
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID

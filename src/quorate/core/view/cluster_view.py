@@ -20,7 +20,7 @@ from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.cluster.drills import Drill
 from quorate.model.cluster.fault_domains import FaultDomainTree
 from quorate.model.cluster.fencing import FenceDevice, FenceHistory
-from quorate.model.cluster.lapses import LeaseExpiryStatus
+from quorate.model.cluster.lease_expiry import LeaseExpiryStatus
 from quorate.model.cluster.membership import ClusterFormationRecord, NodeFailureHistory, WatchdogStatus
 from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, EvictedNode, NodeIntent, NodeSpec
 from quorate.model.cluster.topology import HeartbeatPathsStatus, NetworkSpec, NodeAdaptersStatus

@@ -18,7 +18,7 @@ from typing import Final
 
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT_MACHINE_NAME, LabError
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 START_TIMEOUT_S: Final = 10.0
 EXIT_TIMEOUT_S: Final = 10.0

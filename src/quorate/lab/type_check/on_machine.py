@@ -18,7 +18,7 @@ from quorate.lab.type_check.trial import ConformanceTestEvent, ConformanceTestRe
 from quorate.model.base import decode, encode
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, resolve_properties
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.schema.resource_types import TypeCheck
 
 RULE_TIMEOUT_S: Final = 600.0

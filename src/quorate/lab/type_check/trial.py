@@ -22,8 +22,8 @@ from typing import Final
 
 from quorate.adapters.process.launcher import Launcher
 from quorate.lab.backends import is_stopped
+from quorate.lab.type_check.lab_context import LabContext
 from quorate.lab.type_check.machine_snapshot import MachineItem, take_snapshot
-from quorate.lab.type_check.trial_context import LabContext
 from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue

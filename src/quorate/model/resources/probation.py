@@ -13,7 +13,7 @@ from typing import Final
 
 from quorate.model.base import Value, encode
 from quorate.model.resources.clones import strip_instance_suffix
-from quorate.model.resources.node_values import without_overrides
+from quorate.model.resources.node_overrides import without_overrides
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
 

@@ -14,7 +14,7 @@ from typing import Final
 
 from quorate.model.base import Value, replace
 from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, suggest_name, warning
-from quorate.model.resources.node_values import OVERRIDE_SEPARATOR, override_node, override_property_name
+from quorate.model.resources.node_overrides import OVERRIDE_SEPARATOR, override_node, override_property_name
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.properties import (
     PATH_FORMS,

@@ -16,8 +16,8 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from quorate.adapters.etcd.errors import EtcdError
+from quorate.adapters.etcd.member_config import MemberSettings, MemberTls, etcd_launch_command, find_binary
 from quorate.adapters.etcd.messages import Member
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, etcd_launch_command, find_binary
 from quorate.adapters.etcd.wal import UnreadableWal, has_wrong_member_id, read_wal_end
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.timings import PROFILES, Timings

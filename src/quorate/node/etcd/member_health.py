@@ -35,8 +35,8 @@ from quorate.model.quorum.store_member import DiskDivergence, EtcdMemberStatus, 
 from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import member_name
-from quorate.node.etcd.member_age import RollbackGuard
 from quorate.node.etcd.port_check import PortConflictDetector
+from quorate.node.etcd.rollback_guard import RollbackGuard
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s

@@ -15,7 +15,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember
-from quorate.node.etcd.member_age import RollbackGuard
+from quorate.node.etcd.rollback_guard import RollbackGuard
 from quorate.node.etcd.temporary_member import fetch_members
 from quorate.node.log import log
 from quorate.runtime.clock import boot_time_s

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
+from quorate.adapters.etcd.member_config import EtcdBinaryNotFound
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable, parse_versions
-from quorate.adapters.etcd.program import EtcdBinaryNotFound
 from quorate.core.membership.etcd_versions import etcd_versions, installed_etcd_problems
 from quorate.core.membership.versions import software_of
 from quorate.core.timings.member_timings import has_majority_without, is_profile_changing

@@ -11,9 +11,9 @@ import re
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.etcd.program import ETCD_BINARY_ENV_VAR, EtcdBinaryNotFound, find_binary
+from quorate.adapters.etcd.member_config import ETCD_BINARY_ENV_VAR, EtcdBinaryNotFound, find_binary
 from quorate.core.membership.etcd_versions import version_change_problems
-from quorate.files.path_rights import writable_code_problem
+from quorate.files.path_permissions import writable_code_problem
 from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.etcd_versions import EtcdVersions, format_version, parse_etcd_version

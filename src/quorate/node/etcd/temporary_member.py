@@ -15,9 +15,9 @@ from collections.abc import Awaitable, Callable, Iterable
 from pathlib import Path
 from typing import Final
 
+from quorate.adapters.etcd.member_config import MemberTls
 from quorate.adapters.etcd.messages import Member
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
-from quorate.adapters.etcd.program import MemberTls
 from quorate.files import key_names
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec

@@ -15,7 +15,7 @@ from quorate.adapters.etcd.messages import Member
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.quorum import votes
 from quorate.core.quorum.light_witness_view import is_evicted_and_down, must_remove_etcd_member, should_give_up_vote
-from quorate.core.quorum.outlook import forced_out_voters, storage_vote_obstacle
+from quorate.core.quorum.quorum_health import forced_out_voters, storage_vote_obstacle
 from quorate.core.quorum.vote_of_stopping_node import is_giving_up_vote
 from quorate.core.quorum.votes import NodeVote, StoreMember, VoteState
 from quorate.core.view.cluster_view import ClusterView

@@ -11,7 +11,7 @@ from pathlib import Path
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.identity import write_file_atomically
-from quorate.node.etcd.member_age import load_log_positions
+from quorate.node.etcd.rollback_guard import load_log_positions
 from quorate.runtime.threads import in_thread
 from quorate.wire import seen_logs
 

@@ -79,8 +79,8 @@ class CertificateRenewalTask:
             if not renewal_reason(self._certificate, certificate_names(spec), dt.datetime.now(dt.UTC)):
                 self.problem = self._ca_problem()
                 return
-            await in_thread(importlib.import_module, "quorate.node.keys.own_certificate")
-            from quorate.node.keys.own_certificate import renew_certificate
+            await in_thread(importlib.import_module, "quorate.node.keys.local_certificate")
+            from quorate.node.keys.local_certificate import renew_certificate
 
             reason = await in_thread(renew_certificate, self._context.file_paths, always=False)
         except (Refused, OSError, ValueError) as problem:

@@ -33,14 +33,14 @@ from quorate.model.quorum.light_witness import HOLDER_CLOSED, HOLDER_EITHER_NODE
 from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.quorum.light_config import light_witness_kind
-from quorate.node.quorum.light_members import MemberPair, MemberPairManager
-from quorate.node.quorum.light_record import LightWitnessClient
-from quorate.node.quorum.light_temporary_member import TemporaryMemberRunner
+from quorate.node.quorum.light_witness_client import LightWitnessClient
+from quorate.node.quorum.light_witness_config import light_witness_kind
+from quorate.node.quorum.light_witness_member import TemporaryMemberRunner
+from quorate.node.quorum.light_witness_voters import MemberPair, MemberPairManager
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskNotResponding
+from quorate.runtime.disk_executor import DiskNotResponding
 
 VOTE_REMOVAL_TIMEOUT_S: Final = 10.0
 """Seconds to wait until the other node has removed this node's vote. etcd may need 5 s to remove a vote."""

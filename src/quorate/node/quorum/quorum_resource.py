@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, etcd_launch_command
+from quorate.adapters.etcd.member_config import MemberSettings, MemberTls, etcd_launch_command
 from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import ControlMode, desired_control_mode, has_active_peer
 from quorate.model import keys
@@ -34,7 +34,7 @@ from quorate.node.log import log
 from quorate.node.quorum.witness_check import WitnessHostMonitor
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.tasks import start_task
 from quorate.wire import quorum_channel
 from quorate.wire import sentinel_channel as channel

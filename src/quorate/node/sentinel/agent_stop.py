@@ -19,7 +19,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.sentinel.processes import ChildProcess, ChildProcessTable
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 PROCESS_NAME: Final = "agent-stop"
 MIN_BACKOFF_S: Final = 1.0

@@ -22,7 +22,7 @@ from typing import Final
 
 from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
 from quorate.adapters.kernel.static_routes import MAX_ROUTES, StaticRoute, list_static_routes, restore_routes
-from quorate.adapters.process import kernel
+from quorate.adapters.process import syscalls
 from quorate.adapters.process.proc import children_of, process_state
 from quorate.core.authority.lease import FreezeGroups
 from quorate.core.authority.messages import GroupLimit
@@ -107,7 +107,7 @@ class Freezer:
         freeze.
         """
         self._frozen_groups = {group: self._resources_of.get(group, ()) for group in order.groups}
-        with kernel.kill_deadline(order.by):
+        with syscalls.kill_deadline(order.by):
             self._frozen_at = boot_time_s()
             if not cgroups.set_frozen(self._group, frozen=True):
                 raise CannotSuspend(f"{self._group} is gone, or another mount hides it")
@@ -241,7 +241,7 @@ class Freezer:
         assert self._frozen_at is not None
         self._handles.forget_stops(has_hosts=True)
         kept = self._frozen_handles()
-        with kernel.kill_deadline(by):
+        with syscalls.kill_deadline(by):
             lifetime_s = math.ceil(address_lifetime_s(by - boot_time_s()))
             with contextlib.closing(RouteSocket()) as route:
                 for held in kept:

@@ -25,14 +25,14 @@ from typing import Final
 
 from quorate.adapters.file_systems import clear_shutdown_markers, force_release, force_release_network
 from quorate.adapters.kernel.interfaces import delete_address
-from quorate.adapters.process import kernel
+from quorate.adapters.process import syscalls as kernel
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.replicated_disks import take_down_in_child
 from quorate.files.cgroups import destroy_cgroup
 from quorate.files.unit_permissions import forbid_start, kill_and_forbid, stop_list_path
 from quorate.node.hardening import log
 from quorate.node.sentinel.agent_stop import AgentStopper
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.handles import (
     AddressHandle,

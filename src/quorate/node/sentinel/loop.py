@@ -15,9 +15,9 @@ from quorate.core.authority.lease import Lease, LeaseEffect, LeaseState
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal, Report
 from quorate.core.authority.suspension import SuspendLimitsByGroup
 from quorate.core.authority.timings import Timings
+from quorate.core.network.heartbeat_pauses import HeartbeatPauseTracker
 from quorate.core.network.heartbeat_schedule import HeartbeatSchedule
 from quorate.core.network.liveness import PeerMonitor
-from quorate.core.network.resting_peers import HeartbeatPauseTracker
 from quorate.core.network.sessions import PeerSessions
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.heard_peers import summarize_peers

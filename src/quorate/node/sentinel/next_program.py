@@ -25,7 +25,7 @@ from quorate.node.sentinel.hand_over import HandOverState, InvalidHandOverState
 from quorate.node.sentinel.loop import SentinelLoop
 from quorate.node.sentinel.processes import STOP_SIGNALS, die_with_parent
 from quorate.node.sentinel.startup_config import StartupConfig
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.wire import sentinel_channel as channel
 
 SENTINEL_MODULE: Final = "quorate.node.sentinel.sentinel"

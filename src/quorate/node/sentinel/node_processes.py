@@ -35,12 +35,12 @@ from quorate.node.sentinel.processes import (
     ChildState,
 )
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.proxy import Proxy
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.host_names import PREVIOUS_RELEASE_HOST_PREFIX
 
-DAEMON_ARGV: Final = python_module_argv("quorate.node.service.service")
+DAEMON_ARGV: Final = python_module_argv("quorate.node.service.main")
 PREVIOUS_DAEMON_NAME: Final = "former-service"
 """The process name of the previous release's daemon, which works until this release's daemon has started."""
 CONSOLE_PROCESS_NAME: Final = "console"

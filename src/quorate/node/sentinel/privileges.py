@@ -18,7 +18,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from quorate.adapters.process import capabilities, kernel
+from quorate.adapters.process import capabilities, syscalls
 from quorate.files.mounts import mounts_are_shared
 from quorate.node.config.console_user import console_ids
 from quorate.node.hardening import log
@@ -60,7 +60,7 @@ class PrivilegeDropper:
                 self._enter_sandbox((self._keys,), self._data[child.name], _paths_in(child.argv))
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
                 _drop_capabilities(capabilities.ETCD_DROPPED_CAPABILITIES)
-            kernel.set_no_new_privs()
+            syscalls.set_no_new_privs()
         elif child.name == "console":
             self._confine_console()
         elif child.essential:
@@ -76,7 +76,7 @@ class PrivilegeDropper:
         limit = min(one for one in (CONSOLE_MEMORY_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0)
         resource.setrlimit(resource.RLIMIT_DATA, (limit, limit))
         Path("/proc/self/oom_score_adj").write_text(str(CONSOLE_OOM_SCORE))
-        kernel.set_no_new_privs()
+        syscalls.set_no_new_privs()
         directory = self._console.absolute()
         if user_id != os.geteuid():
             os.chown(directory, user_id, group_id, follow_symlinks=False)
@@ -96,24 +96,24 @@ class PrivilegeDropper:
         Raises OSError if the kernel refuses. The process then sees the same files as before.
         """
         previous = os.open("/proc/self/ns/mnt", os.O_RDONLY | os.O_CLOEXEC)
-        kernel.unshare(kernel.CLONE_NEWNS)
+        syscalls.unshare(syscalls.CLONE_NEWNS)
         try:
-            kernel.mount("none", "/", "none", kernel.MS_REC | kernel.MS_SLAVE)
+            syscalls.mount("none", "/", "none", syscalls.MS_REC | syscalls.MS_SLAVE)
             root = self._hidden  # the mount point of the new root; any unneeded directory would do
-            kernel.mount("tmpfs", str(root), "tmpfs", kernel.MS_NOSUID)
+            syscalls.mount("tmpfs", str(root), "tmpfs", syscalls.MS_NOSUID)
             for path in map(Path, _SYSTEM):
                 _bind_system_path(root, path)
             for path in readable:
-                _make_read_only(_bind_mount(root, path.absolute(), kernel.MS_REC))
-            _bind_mount(root, data.absolute(), kernel.MS_REC)
+                _make_read_only(_bind_mount(root, path.absolute(), syscalls.MS_REC))
+            _bind_mount(root, data.absolute(), syscalls.MS_REC)
             _make_read_only(root)
-            kernel.pivot_root(str(root))
+            syscalls.pivot_root(str(root))
             # Check that the files are visible. Without them, etcd fails to start, or starts without its data.
             linked = (path for pattern in _LINKS for path in data.glob(pattern) if path.is_symlink())
             for path in (*needed, data, *linked):
                 path.stat()
         except OSError:
-            kernel.enter_namespace(previous, kernel.CLONE_NEWNS)
+            syscalls.enter_namespace(previous, syscalls.CLONE_NEWNS)
             raise
         finally:
             os.close(previous)
@@ -147,7 +147,7 @@ def _has_untraversable_parent(path: Path) -> bool:
 
 def _drop_capabilities(numbers: Iterable[int]) -> None:
     last = int(Path("/proc/sys/kernel/cap_last_cap").read_text())
-    kernel.drop_bounding_capabilities(number for number in numbers if number <= last)
+    syscalls.drop_bounding_capabilities(number for number in numbers if number <= last)
 
 
 def _bind_system_path(root: Path, path: Path) -> None:
@@ -166,7 +166,7 @@ def _bind_mount(root: Path, path: Path, flags: int = 0) -> Path:
     else:
         mounted_path.parent.mkdir(parents=True, exist_ok=True)
         mounted_path.touch()
-    kernel.mount(str(path), str(mounted_path), "none", kernel.MS_BIND | flags)
+    syscalls.mount(str(path), str(mounted_path), "none", syscalls.MS_BIND | flags)
     return mounted_path
 
 
@@ -175,5 +175,5 @@ def _path_below(root: Path, path: Path) -> Path:
 
 
 def _make_read_only(mounted_path: Path) -> None:
-    flags = kernel.MS_REMOUNT | kernel.MS_BIND | kernel.MS_RDONLY | kernel.MS_NOSUID
-    kernel.mount("none", str(mounted_path), "none", flags)
+    flags = syscalls.MS_REMOUNT | syscalls.MS_BIND | syscalls.MS_RDONLY | syscalls.MS_NOSUID
+    syscalls.mount("none", str(mounted_path), "none", flags)

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process import kernel
+from quorate.adapters.process import syscalls
 from quorate.adapters.process.proc import process_state
 from quorate.files.log_rotation import MAX_LOG_BYTES, rotated_log_path
 from quorate.node.hardening import log
@@ -303,7 +303,7 @@ class ChildProcessTable:
                 if self.groups is not None:
                     join_cgroup(self.groups.hosts if child.name.startswith(HOST_PROCESS_PREFIX) else self.groups.tools)
             with contextlib.suppress(OSError):  # without it, the process merely uses more CPU time
-                kernel.set_timer_slack(ETCD_TIMER_SLACK_US if child.name == "etcd" else DEFAULT_TIMER_SLACK_US)
+                syscalls.set_timer_slack(ETCD_TIMER_SLACK_US if child.name == "etcd" else DEFAULT_TIMER_SLACK_US)
             self._confine(child)
             die_with_parent(parent)  # the kernel clears the parent-death signal when the user changes
             os.execve(child.argv[0], list(child.argv), self._environment(child.name))  # noqa: S606

@@ -54,7 +54,7 @@ from quorate.node.sentinel.processes import STOP_SIGNALS
 from quorate.node.sentinel.startup_config import StartupConfig
 from quorate.node.sentinel.watchdog import WatchdogFeeder
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.own_programs import RESTART_EXIT_STATUS
+from quorate.runtime.command_lines import RESTART_EXIT_STATUS
 from quorate.wire import seen_logs
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.lease_page import LeaseWriter, incarnation_hash

@@ -25,11 +25,11 @@ from quorate.node.context import NodeContext
 from quorate.node.etcd.witness_log import WitnessLogPositionFile
 from quorate.node.keys.certificate_signer import CertificateSigner
 from quorate.node.log import log
-from quorate.node.quorum.light_config import light_witness_problems
+from quorate.node.quorum.light_witness_config import light_witness_problems
 from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.node.quorum.witness_check import check_witness_reachable
 from quorate.node.service.hosts import HostConnections
-from quorate.node.service.node_checks import PreflightRunner
+from quorate.node.service.preflight_runner import PreflightRunner
 from quorate.node.service.support_data import SupportDataCollector
 from quorate.node.tasks.disk_claims import quorum_disk_conflicts
 from quorate.node.validation.facts import collect_facts, mtu_by_address, resolve_host_names

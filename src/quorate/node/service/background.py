@@ -9,26 +9,26 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.control.queries.blocked import suspended_failover_problems
+from quorate.control.queries.blocked_actions import suspended_failover_problems
 from quorate.model.backup.archive import BackupArchive
 from quorate.model.problems import Problem
 from quorate.model.records import StoreSnapshot, WatchBatch
 from quorate.node.context import NodeContext
-from quorate.node.etcd.member_age import RollbackGuard
 from quorate.node.etcd.member_health import MemberHealthTask
 from quorate.node.etcd.port_check import PortConflictDetector
+from quorate.node.etcd.rollback_guard import RollbackGuard
 from quorate.node.keys.certificate_renewal import CertificateRenewalTask
 from quorate.node.keys.key_activation import KeyActivator
-from quorate.node.keys.key_replacement import KeyRotationTask
+from quorate.node.keys.key_rotation_task import KeyRotationTask
 from quorate.node.log_size import limit_log_sizes
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.api_context import ApiContext
 from quorate.node.service.api_listeners import ApiListeners
 from quorate.node.service.decisions.loop import DaemonStateMachine
 from quorate.node.service.hosts import HostConnections
-from quorate.node.service.own_eviction import SelfEvictionHandler
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.run_loop import RunLoop
+from quorate.node.service.self_eviction import SelfEvictionHandler
 from quorate.node.service.upgrade import UpgradeTask
 from quorate.node.tasks.alerts import AlertTask
 from quorate.node.tasks.availability import AvailabilityTask
@@ -43,7 +43,6 @@ from quorate.node.tasks.evictions import EvictionTask
 from quorate.node.tasks.fencing import FencingTask
 from quorate.node.tasks.incidents import IncidentTask
 from quorate.node.tasks.installed_version import watch_installed_version
-from quorate.node.tasks.leftovers import StrayResourceProbeTask
 from quorate.node.tasks.local_alerts import LocalAlertTask
 from quorate.node.tasks.monitor_heartbeats import MonitorHeartbeatTask
 from quorate.node.tasks.networks import NetworkTask
@@ -51,6 +50,7 @@ from quorate.node.tasks.peer_reachability import PeerReachabilityTask
 from quorate.node.tasks.read_position import ReadPositionTask
 from quorate.node.tasks.retention import RetentionTask
 from quorate.node.tasks.store_snapshot import StoreSnapshotTask
+from quorate.node.tasks.stray_resources import StrayResourceProbeTask
 from quorate.node.tasks.type_reports import TypeReportTask
 from quorate.node.tasks.unit_control import UnitControlTask
 from quorate.node.tasks.unmanaged_servers import UnmanagedServerTask

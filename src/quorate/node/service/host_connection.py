@@ -13,7 +13,7 @@ from quorate.core.membership.versions import newer_properties
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import LocalValue, replace
 from quorate.model.cluster.versions import PROTOCOL_RELEASE
-from quorate.model.resources.node_values import effective_values
+from quorate.model.resources.node_overrides import effective_values
 from quorate.model.resources.probation import health_check_digest
 from quorate.model.resources.workload import (
     EMPTY_RESOURCE_FLAGS,

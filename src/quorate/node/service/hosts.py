@@ -40,7 +40,7 @@ from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, Reso
 from quorate.node.service.decisions.loop import DaemonStateMachine
 from quorate.node.service.decisions.outputs import SHARED_HOST_NAME, ReplicaCommand, resource_host_name
 from quorate.node.service.host_connection import HostConnection, LogCallback
-from quorate.node.service.host_notices import HostNotifier
+from quorate.node.service.host_notifier import HostNotifier
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.host_channel import (
     Adoption,

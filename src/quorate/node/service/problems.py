@@ -22,7 +22,7 @@ from quorate.node.quorum.light_witness import LightWitnessTask
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.api_listeners import ApiListeners
 from quorate.node.service.background import BackgroundTasks
-from quorate.node.service.forced_elsewhere import split_brain_problems
+from quorate.node.service.forced_quorum import split_brain_problems
 from quorate.node.service.link_wait import LinkWaiter, addresses_with_carrier, lost_addresses
 from quorate.runtime.clock import boot_time_s
 

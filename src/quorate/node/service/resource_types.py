@@ -17,7 +17,7 @@ from quorate.model.resources.resource_type import Manifest, PropertyRejection
 from quorate.model.resources.units import unit_name_of_type
 from quorate.resources import BUILT_IN_TYPES, UnknownType, find_manifest, find_type, is_ocf_agent_type, needs_subprocess
 from quorate.resources.loading.custom_types import TypeLoadError, custom_type_names, read_manifest_from_source
-from quorate.runtime.disk_work import DiskExecutor
+from quorate.runtime.disk_executor import DiskExecutor
 from quorate.runtime.threads import is_in_event_loop
 
 UNIT_DIRECTORIES: Final = tuple(map(Path, ("/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")))

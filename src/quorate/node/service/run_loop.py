@@ -26,7 +26,7 @@ from quorate.node.service.decisions.outputs import (
     ReplicaCommand,
     StoreRequest,
 )
-from quorate.node.service.forced_elsewhere import abandon_replaced_store
+from quorate.node.service.forced_quorum import abandon_replaced_store
 from quorate.node.service.hosts import HostConnections
 from quorate.node.store_client import execute_request
 from quorate.node.tasks.checkpoints import CheckpointTask

@@ -17,7 +17,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.release_check import check_etcd_of_node
 from quorate.node.service.load_context import load_context
 
-ENTRY_POINT_MODULES: Final = ("quorate.node.service.service", "quorate.resource_host.runner", "quorate.web.server")
+ENTRY_POINT_MODULES: Final = ("quorate.node.service.main", "quorate.resource_host.runner", "quorate.web.server")
 """The modules of the programs that the sentinel will start."""
 
 

@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Final
 
 from quorate.core.membership.upgrade_order import next_node_to_upgrade, pending_upgrade
 from quorate.core.membership.versions import incompatibility_reason, software_of
-from quorate.files.path_rights import writable_file_problem
+from quorate.files.path_permissions import writable_file_problem
 from quorate.model.base import CorruptData, decode, replace
 from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import CopyState, ReplaceProgram, StateCopied

@@ -27,8 +27,8 @@ from typing import Final
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.data_file import UnreadableDataFile, copy_for_new_cluster, data_file_path
 from quorate.adapters.etcd.errors import EtcdError
+from quorate.adapters.etcd.member_config import MemberSettings, etcd_argv
 from quorate.adapters.etcd.messages import Member
-from quorate.adapters.etcd.program import MemberSettings, etcd_argv
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.adapters.kernel.routes import RouteManager
 from quorate.core.authority.forced_epoch import forced_epoch
@@ -49,11 +49,11 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.context import key_prefix
 from quorate.node.etcd.member import archive_directory, etcd_binary, learner_marker_path, member_name, member_settings
-from quorate.node.etcd.member_age import blocked_member_file
 from quorate.node.etcd.release_check import check_etcd_of_node, read_binary_version
+from quorate.node.etcd.rollback_guard import blocked_member_file
 from quorate.node.etcd.temporary_member import PeerList, fetch_members, peer_list, temporary_member_certificate
-from quorate.node.quorum.light_config import light_witness_kind, open_witness
-from quorate.node.quorum.light_state import LightWitnessStateFile
+from quorate.node.quorum.light_witness_config import light_witness_kind, open_witness
+from quorate.node.quorum.light_witness_state import LightWitnessStateFile
 from quorate.node.setup.force_quorum_plan import ForceQuorumPlan
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.light_witness import WitnessLost

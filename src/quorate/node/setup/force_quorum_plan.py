@@ -19,7 +19,7 @@ from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
 from quorate.node.config.identity import Identity, SavedCluster, load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import archived_directories, learner_marker_path, member_name
-from quorate.node.etcd.member_age import blocked_member_file
+from quorate.node.etcd.rollback_guard import blocked_member_file
 from quorate.node.hardening import acquire_process_lock
 
 

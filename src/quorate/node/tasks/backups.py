@@ -29,7 +29,7 @@ from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 CHECK_INTERVAL_S: Final = 5.0
 DISK_TIMEOUT_S: Final = 60.0

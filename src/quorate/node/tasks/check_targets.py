@@ -11,12 +11,12 @@ from typing import Final, assert_never
 
 from quorate.adapters.kernel.interfaces import RouteSocket
 from quorate.adapters.kernel.ping import ping
-from quorate.files.path_rights import UNSAFE_PROGRAM_HINT, writable_code_problem
+from quorate.files.path_permissions import UNSAFE_PROGRAM_HINT, writable_code_problem
 from quorate.model.cluster.checks import CheckSpec, FreeSpaceCheck, LinkCheck, PingCheck, parse_target
 from quorate.model.resources.health_check import CommandCheck, HttpCheck, TcpCheck
 from quorate.model.text.amounts import format_amount, format_size
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.process_setup import minimal_environment
 from quorate.runtime.service_checks import failure_reason, probe_http, probe_tcp
 from quorate.runtime.tasks import start_task

@@ -34,7 +34,7 @@ from quorate.node.tasks.checkpoint_encryption import CheckpointCipher
 from quorate.node.tasks.checkpoint_store import CheckpointWriter, StoredCheckpoint, read_stored_checkpoint
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskExecutor
+from quorate.runtime.disk_executor import DiskExecutor
 from quorate.runtime.threads import in_thread
 from quorate.wire.file_tree import pack_tree, unpack_tree
 

@@ -15,8 +15,8 @@ from collections import deque
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
+from quorate.adapters.etcd.member_config import QUOTA_BACKEND_BYTES
 from quorate.adapters.etcd.messages import Member, StatusResponse
-from quorate.adapters.etcd.program import QUOTA_BACKEND_BYTES
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME

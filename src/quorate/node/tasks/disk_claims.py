@@ -21,7 +21,7 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import group_ownership_guards
 from quorate.ports.store import CommitOutcomeUnknown, Store
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
 from quorate.wire.program_requests import NO_CONTENT_RESPONSE, ProgramAnswer, error_response
 

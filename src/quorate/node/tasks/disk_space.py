@@ -19,7 +19,7 @@ from quorate.model.base import replace
 from quorate.model.quorum.store_member import NearlyFullDisk
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 10.0

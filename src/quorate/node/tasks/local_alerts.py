@@ -35,7 +35,7 @@ from quorate.node.tasks.alerts import POLL_INTERVAL_S, build_alert_message, clus
 from quorate.node.tasks.store_snapshot import read_store_snapshot
 from quorate.ports.alerts import AlertSender
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 DISK_TIMEOUT_S: Final = 2.0
 _FILE_ERRORS: Final = (OSError, DiskNotResponding, CorruptData)

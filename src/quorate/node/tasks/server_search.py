@@ -9,7 +9,7 @@ from quorate.files.processes import Process, is_managed, processes_of, read_proc
 from quorate.node.log import log
 from quorate.resources.server_processes import SERVER_FINDERS, RunningServer, ServerKey, user_ids
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 USER_CACHE_TTL_S: Final = 60.0
 """How long user IDs are cached, because each lookup can query an LDAP server."""

@@ -27,7 +27,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.wire.backup_archive import read_archive
 
 START_DELAY_S: Final = 5.0

@@ -12,7 +12,7 @@ import signal
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.core.failover.leftovers import is_in_maintenance
+from quorate.core.failover.orphaned_resources import is_in_maintenance
 from quorate.core.group_run.unmanaged import (
     LeaseValidity,
     VmAction,
@@ -36,7 +36,7 @@ from quorate.resources.postgresql.config.manifest import MANIFEST as POSTGRESQL
 from quorate.resources.redis.manifest import MANIFEST as REDIS
 from quorate.resources.server_processes import SERVER_FINDERS, RunningServer, ServerKey
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import LeaseReader
 

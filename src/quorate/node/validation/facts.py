@@ -18,8 +18,8 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
+from quorate.adapters.kernel.address_probe import AddressProber
 from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, has_strict_rp_filter, list_links_and_addresses
-from quorate.adapters.kernel.neighbours import AddressProber
 from quorate.adapters.process.init_process import PERL_PATH
 from quorate.model.base import replace
 from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE, PROTOCOL_RELEASE

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import TypeVar
 
-from quorate.adapters.quorum_storage.worker import StorageIoThread
+from quorate.adapters.quorum_storage.io_thread import StorageIoThread
 from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.networks import common_networks
 from quorate.core.validation.storage import unused_disks

@@ -11,7 +11,7 @@ from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
 from quorate.node.validation.facts import collect_facts, resolve_host_names, wall_time_s
-from quorate.node.validation.free_machine import measure_fsync_latency_ms, port_conflicts, storage_problems
+from quorate.node.validation.idle_machine import measure_fsync_latency_ms, port_conflicts, storage_problems
 from quorate.node.validation.probes import ProbeListener, send_probes
 from quorate.node.validation.protocol import MAX_LINE_BYTES, ListeningMessage
 from quorate.node.validation.shared_disks import ReservationTest, disk_busy_reasons, reservation_keys

@@ -19,11 +19,11 @@ from quorate.adapters import pki
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.data_file import has_mismatched_wal
 from quorate.adapters.etcd.errors import EtcdError
+from quorate.adapters.etcd.member_config import MemberSettings, MemberTls, etcd_launch_command
 from quorate.adapters.etcd.messages import Member, RangeRequest
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable, parse_versions
-from quorate.adapters.etcd.program import MemberSettings, MemberTls, etcd_launch_command
 from quorate.adapters.etcd.wal import UnreadableWal, read_wal_end
-from quorate.adapters.etcd.watching import range_end
+from quorate.adapters.etcd.watch_state import range_end
 from quorate.api.listeners.unauthenticated import (
     UnauthenticatedConnections,
     abort_connection,
@@ -32,9 +32,9 @@ from quorate.api.listeners.unauthenticated import (
     stream_protocol_factory,
     tcp_listener,
 )
+from quorate.client.bootstrap_request import post_once
 from quorate.client.errors import CallFailed
-from quorate.client.first_request import post_once
-from quorate.client.known_servers import PinnedKeysSSLContext
+from quorate.client.key_pinning import PinnedKeysSSLContext
 from quorate.control.nodes.join_witness import node_info_for_witness
 from quorate.core.authority.timings import PROFILES
 from quorate.core.membership.etcd_versions import version_change_problems
@@ -66,7 +66,7 @@ from quorate.node.hardening import acquire_process_lock, log
 from quorate.node.log_size import limit_log_sizes
 from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessDirectory, witness_directories, witness_root
-from quorate.node.witness.member_age import WitnessRollbackGuard
+from quorate.node.witness.rollback_guard import WitnessRollbackGuard
 from quorate.node.witness.routes import WitnessRoutes
 from quorate.runtime.child_programs import start_child_program, stop_child_program
 from quorate.runtime.process_setup import etcd_environment, raise_priority

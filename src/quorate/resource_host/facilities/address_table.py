@@ -13,6 +13,7 @@ import threading
 from collections.abc import Callable
 from typing import Final, assert_never
 
+from quorate.adapters.kernel.address_probe import AddressProber
 from quorate.adapters.kernel.interfaces import (
     AddressAdded,
     AddressRemoved,
@@ -23,7 +24,6 @@ from quorate.adapters.kernel.interfaces import (
     NetworkChangeSocket,
     RouteSocket,
 )
-from quorate.adapters.kernel.neighbours import AddressProber
 from quorate.adapters.kernel.packet_filter import AddressGuard, AddressGuardError
 from quorate.adapters.kernel.static_routes import StaticRoute, list_static_routes, restore_routes
 from quorate.runtime.clock import boot_time_s

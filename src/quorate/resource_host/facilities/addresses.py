@@ -20,11 +20,11 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
+from quorate.adapters.kernel.address_probe import ANNOUNCE_SCHEDULE_S
 from quorate.adapters.kernel.interfaces import (
     InterfaceAddress,
     Link,
 )
-from quorate.adapters.kernel.neighbours import ANNOUNCE_SCHEDULE_S
 from quorate.adapters.kernel.static_routes import StaticRoute
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.handles import HandlesClient

@@ -35,7 +35,7 @@ from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.stored_values import response_error_text
 from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread

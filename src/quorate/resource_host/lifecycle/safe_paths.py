@@ -8,7 +8,7 @@ from typing import Final
 from quorate.files.path_uses import USES_CHECKED_BEFORE_START, unsafe_path_error
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
-from quorate.runtime.disk_work import DiskExecutor
+from quorate.runtime.disk_executor import DiskExecutor
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 DISK_TIMEOUT_S: Final = 30.0

@@ -20,10 +20,10 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.cloud.manifest import MANIFEST, Settings
 from quorate.resources.cloud.providers import PROVIDERS, CloudError, Provider
-from quorate.resources.long_steps import report_waiting
 from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_program
+from quorate.resources.progress import report_waiting
 from quorate.runtime.overriding import override
 from quorate.runtime.proxy import STANDARD_PROXY_VARIABLES, Proxy
 from quorate.runtime.tasks import start_supervised

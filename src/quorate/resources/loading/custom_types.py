@@ -24,13 +24,13 @@ from typing import Final
 
 import msgspec
 
-from quorate.files.path_rights import writable_file_problem
+from quorate.files.path_permissions import writable_file_problem
 from quorate.model.base import CorruptData, Value, decode, encode, prepare_type, replace
 from quorate.model.problems import has_errors, quote_name
 from quorate.model.resources.registered_type import TYPE_NAME_PATTERN, code_digest
 from quorate.model.resources.resource_type import Manifest, check_manifest
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 from quorate.sdk.resource_type import ResourceType
 

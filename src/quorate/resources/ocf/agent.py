@@ -30,9 +30,9 @@ from quorate.model.resources.agents import OCF_TYPE_PREFIX, ocf_instance_name, u
 from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import Manifest, PropertyRejection
 from quorate.model.security.secret_rule import is_secret_name
-from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.ocf import metadata as ocf_metadata
 from quorate.resources.ocf.metadata import AgentLoadError, AgentMetadata, AgentParameter, agent_metadata, agent_path
+from quorate.resources.progress import report_waiting, wait_with_progress
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.shared_properties import number_property
 from quorate.runtime.child_programs import ChildProgram

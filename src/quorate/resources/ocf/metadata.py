@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree as ET
 
-from quorate.files.path_rights import writable_file_problem
+from quorate.files.path_permissions import writable_file_problem
 from quorate.model.base import LocalValue
 from quorate.runtime.child_programs import DEFAULT_MAX_OUTPUT_BYTES, ChildProgram
 

@@ -26,7 +26,6 @@ from quorate.model.resources.agents import ocf_instance_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.long_steps import wait_with_progress, with_timeout
 from quorate.resources.ocf.agent import (
     PACEMAKER_SHIM_DIRECTORY,
     PROMOTE_PROPERTY,
@@ -38,6 +37,7 @@ from quorate.resources.ocf.agent import (
     failure_message,
 )
 from quorate.resources.ocf.metadata import AgentLoadError
+from quorate.resources.progress import wait_with_progress, with_timeout
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError

@@ -20,7 +20,7 @@ from quorate.resources.postgresql.server.postmaster import Server
 from quorate.resources.postgresql.server.statements import PENDING_RESTART_QUERY
 from quorate.resources.postgresql.validation import dry_run_command, parse_dry_run, static_errors
 from quorate.runtime.clock import running_time_s
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 PROPERTIES_NEEDING_RESTART: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
 """The properties that need a restart, although PostgreSQL does not flag them as `pending_restart`."""

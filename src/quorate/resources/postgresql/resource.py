@@ -23,8 +23,7 @@ from quorate.model.resources.database_jobs import DATABASE_JOB_OPERATION
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.long_steps import report_waiting, wait_with_progress
-from quorate.resources.postgresql.backups.backups import BackupManager
+from quorate.resources.postgresql.backups.manager import BackupManager
 from quorate.resources.postgresql.config.binaries import BinariesNotFound, find_bindir
 from quorate.resources.postgresql.config.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.reconfiguration import Reconfigurer
@@ -47,6 +46,7 @@ from quorate.resources.postgresql.server.session import QueryFailed
 from quorate.resources.postgresql.server.wal_end import WalInspector
 from quorate.resources.postgresql.validation import validate_properties
 from quorate.resources.program_checks import check_program
+from quorate.resources.progress import report_waiting, wait_with_progress
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.paths import locate_file, write_file
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.sdk.authority import Credentials
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 

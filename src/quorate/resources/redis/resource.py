@@ -19,8 +19,8 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import foreign_database_error, no_data_error
-from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
+from quorate.resources.progress import wait_with_progress
 from quorate.resources.redis.manifest import MANIFEST, Settings
 from quorate.resources.redis.server import FUNCTION_MISSING_ERROR, CommandFailed, Server, server_ports
 from quorate.resources.redis.state import RedisState

@@ -9,8 +9,8 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.resources.existing_data import require_no_server
-from quorate.resources.long_steps import wait_with_progress, with_timeout
 from quorate.resources.packages import install_hint
+from quorate.resources.progress import wait_with_progress, with_timeout
 from quorate.resources.redis.access import (
     CLUSTER_USER,
     REPLICA_USER,

@@ -21,15 +21,15 @@ from quorate.files import drbd
 from quorate.files.paths import create_directory, write_file
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.resources.replicated_disks import drbd_device_path
-from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.packages import install_hint
+from quorate.resources.progress import wait_with_progress
 from quorate.resources.replicated_disk import connection
 from quorate.resources.replicated_disk.content import BLOCK_BYTES, DiskContent, DrbdMetadata, parse_metadata
 from quorate.resources.replicated_disk.device import DrbdDevice, PersistedReplicaState
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import DiskPosition
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed

@@ -6,7 +6,7 @@ from typing import Final
 
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.text.amounts import format_size
-from quorate.resources.long_steps import report_waiting
+from quorate.resources.progress import report_waiting
 from quorate.resources.replicated_disk.content import DrbdMetadata, choose_resync
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import INITIAL_POSITION, ConnectionOffer

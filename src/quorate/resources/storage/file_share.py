@@ -28,7 +28,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.resources.packages import install_hint
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker, bind_error
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
 from quorate.runtime.threads import in_thread

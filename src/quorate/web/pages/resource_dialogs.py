@@ -9,7 +9,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote
 
-from quorate.model.resources.node_values import OVERRIDE_SEPARATOR, override_property_name
+from quorate.model.resources.node_overrides import OVERRIDE_SEPARATOR, override_property_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.objects import ResourceView
 from quorate.schema.properties import PropertyView

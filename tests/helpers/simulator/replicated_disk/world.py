@@ -10,7 +10,7 @@ import itertools
 import random
 from collections.abc import Callable
 
-from quorate.core.replication.choice import (
+from quorate.core.replication.primary_election import (
     missing_reports,
     most_advanced_node,
     reported_positions,

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from enum import Enum
 
-from quorate.core.replication.choice import (
+from quorate.core.replication.durability import DurabilityPolicy
+from quorate.core.replication.primary_election import (
     missing_reports,
     most_advanced_node,
     reported_positions,
@@ -13,7 +14,6 @@ from quorate.core.replication.choice import (
     without_discarded,
     without_never_primary,
 )
-from quorate.core.replication.durability import DurabilityPolicy
 from quorate.model.base import replace
 from quorate.model.resources.replication import ReplicaStatus, ReplicationPosition, ReplicationRecord
 

@@ -94,7 +94,7 @@ def _write(session: Session, target: str, request: BackupRequest, reason: str) -
 
 def _check(session: Session, path: Path) -> None:
     from quorate.control.backup.restore_checks import validate_backup_objects
-    from quorate.control.backup.restore_selection import read_contents
+    from quorate.control.backup.restore_contents import read_contents
     from quorate.model.problems import Problem, Refused, has_errors
     from quorate.node.service.resource_types import InstalledTypes
 

@@ -6,14 +6,14 @@ from typing import TYPE_CHECKING, NoReturn
 
 import click
 
-from quorate.cli.amounts import QuantityType
 from quorate.cli.commands.cluster.backup import backup, show_snapshot
 from quorate.cli.commands.cluster.create_cluster import create
 from quorate.cli.commands.cluster.force_quorum import start
 from quorate.cli.commands.cluster.restore import restore
 from quorate.cli.commands.maintenance import of_cluster
-from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
+from quorate.cli.quantities import QuantityType
 from quorate.cli.session import (
     DAEMON_RESTART_TIMEOUT_S,
     Session,
@@ -23,8 +23,8 @@ from quorate.cli.session import (
     reject_empty,
     require_argument,
 )
-from quorate.cli.stop_result import has_node_stopped, wait_and_finish
 from quorate.cli.terminal import echo
+from quorate.cli.wait_for_stop import has_node_stopped, wait_and_finish
 from quorate.model.text.formatting import pluralize
 
 if TYPE_CHECKING:

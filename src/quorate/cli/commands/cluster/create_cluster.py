@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from quorate.cli.exit_statuses import ExitStatus
-from quorate.cli.other_machines import SshSettings, echo_step, host_name_of, measure_hosts, ssh_options, validate_hosts
-from quorate.cli.questions import prompt
+from quorate.cli.prompts import prompt
+from quorate.cli.remote_hosts import SshSettings, echo_step, host_name_of, measure_hosts, ssh_options, validate_hosts
 from quorate.cli.session import Session, local_command, parse_pairs, print_problem, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_json
 from quorate.core.authority.timings import PROFILES
 from quorate.model.text.formatting import pluralize
-from quorate.runtime.own_programs import start_command_hint
+from quorate.runtime.command_lines import start_command_hint
 from quorate.runtime.process_setup import full_environment
 
 if TYPE_CHECKING:

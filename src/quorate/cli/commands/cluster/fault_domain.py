@@ -6,7 +6,7 @@ from typing import cast
 
 import click
 
-from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
 
 

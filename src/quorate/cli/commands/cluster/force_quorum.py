@@ -9,11 +9,11 @@ import os
 
 import click
 
-from quorate.cli.questions import prompt
+from quorate.cli.prompts import prompt
 from quorate.cli.session import Session, local_command, print_problem, reject_empty
 from quorate.cli.terminal import echo
 from quorate.model.messages.message import with_node_prefix
-from quorate.runtime.own_programs import start_command_hint
+from quorate.runtime.command_lines import start_command_hint
 
 
 @click.command("start")

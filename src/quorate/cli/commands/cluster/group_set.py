@@ -7,8 +7,8 @@ from typing import ParamSpec, TypeVar
 
 import click
 
-from quorate.cli.amounts import QuantityType
-from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.property_commands import PropertyCommandGroup
+from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, change_command, read_command, split_names
 
 P = ParamSpec("P")

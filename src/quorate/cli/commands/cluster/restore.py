@@ -97,7 +97,7 @@ def restore(
 
 def _without_unused_entries(backup: Backup) -> bytes:
     """Strip the backup to what a restore reads, because its change history can be long."""
-    from quorate.control.backup.restore_selection import restorable_entries
+    from quorate.control.backup.restore_contents import restorable_entries
     from quorate.model.base import replace
     from quorate.wire.backup_archive import serialize_entries, sha256_hex, write_archive
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from quorate.cli.amounts import QuantityType
+from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, read_command, reject_empty
 from quorate.cli.terminal import echo, echo_progress
 

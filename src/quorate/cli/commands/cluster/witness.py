@@ -14,7 +14,7 @@ import click
 from quorate.cli.secret_files import read_join_token, token_options
 from quorate.cli.session import Session, local_command, reject_empty
 from quorate.cli.terminal import echo, print_page
-from quorate.runtime.own_programs import start_command_hint
+from quorate.runtime.command_lines import start_command_hint
 
 if TYPE_CHECKING:
     from quorate.model.quorum.witness_host import WitnessJoinRequest, WitnessJoinResponse

@@ -10,7 +10,7 @@ import click
 
 from quorate.cli.completion import ObjectNameType
 from quorate.cli.exit_statuses import ExitStatus
-from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.secret_files import read_secret, read_text
 from quorate.cli.session import (
     Session,

@@ -105,7 +105,7 @@ def take_repository(session: Session, group: str, yes: bool) -> None:
       quorate postgresql take-repository db
     """
     from quorate.cli.database_jobs import fetch_group_owner, run_job
-    from quorate.cli.questions import prompt
+    from quorate.cli.prompts import prompt
     from quorate.model.problems import Refused, error
     from quorate.model.resources.database_jobs import DatabaseJobRequest
 

@@ -26,7 +26,7 @@ def list_replicas(session: Session, name: str) -> None:
     Example:
       quorate replica list db
     """
-    from quorate.cli.replica_steps import fetch_replicas
+    from quorate.cli.replica_operations import fetch_replicas
     from quorate.output.page import Page
     from quorate.output.replicas import replicas_section
 
@@ -50,7 +50,7 @@ def restart(session: Session, name: str, node: str) -> None:
     Example:
       quorate replica restart db
     """
-    from quorate.cli.replica_steps import restart_or_rebuild_replica, rolling_restart
+    from quorate.cli.replica_operations import restart_or_rebuild_replica, rolling_restart
 
     if node:
         session.finish(
@@ -73,7 +73,7 @@ def rebuild(session: Session, name: str, node: str) -> None:
     Example:
       quorate replica rebuild db --node node2 --wait --timeout 1h
     """
-    from quorate.cli.replica_steps import restart_or_rebuild_replica
+    from quorate.cli.replica_operations import restart_or_rebuild_replica
 
     changed = restart_or_rebuild_replica(session, name, node, "rebuild")
     session.finish(changed, f"the replica on {node} has a new copy", f"the replica on {node} gets a new copy")

@@ -7,9 +7,9 @@ from typing import Literal
 
 import click
 
-from quorate.cli.amounts import QuantityType
 from quorate.cli.exit_statuses import ExitStatus
-from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.property_commands import PropertyCommandGroup
+from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret_files, secret_file_option
 from quorate.cli.session import Session, change_command, parse_pairs, read_command, reject_empty
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
 from quorate.cli.session import Session, change_command, chosen_flag, read_command, refuse_options
 from quorate.model.cluster.topology import NETWORK_ROLES

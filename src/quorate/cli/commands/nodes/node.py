@@ -6,9 +6,9 @@ import click
 
 from quorate.cli.commands.maintenance import of_node
 from quorate.cli.commands.nodes.this_machine import cleanup, join, renew_certificate, run, state
-from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.prompts import prompt
+from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
-from quorate.cli.questions import prompt
 from quorate.cli.session import (
     DAEMON_RESTART_TIMEOUT_S,
     Session,
@@ -17,7 +17,7 @@ from quorate.cli.session import (
     refuse_options,
     reject_empty,
 )
-from quorate.cli.stop_result import has_node_restarted, has_node_stopped, wait_and_finish
+from quorate.cli.wait_for_stop import has_node_restarted, has_node_stopped, wait_and_finish
 from quorate.model.messages.message import with_node_prefix
 
 

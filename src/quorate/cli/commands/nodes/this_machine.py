@@ -20,7 +20,7 @@ from quorate.cli.secret_files import read_join_token, token_options
 from quorate.cli.session import Session, local_command, parse_pairs, print_problem, reject_empty
 from quorate.cli.terminal import echo
 from quorate.model.messages.message import with_node_prefix
-from quorate.runtime.own_programs import python_module_argv, start_command_hint
+from quorate.runtime.command_lines import python_module_argv, start_command_hint
 
 if TYPE_CHECKING:
     from quorate.model.cluster.enrolment import EnrolmentRequest, EnrolmentResponse
@@ -142,7 +142,7 @@ def _check_installation(root: Path) -> dict[str, str]:
     Raise Refused if the daemon would reject them, because the sentinel would only restart it forever.
     """
     from quorate.adapters.process.init_process import PERL_PATH
-    from quorate.files.path_rights import writable_file_problem
+    from quorate.files.path_permissions import writable_file_problem
     from quorate.model.problems import Refused, error
     from quorate.node.config.identity import load_identity, load_saved_cluster
     from quorate.node.config.integrity import check_files
@@ -182,7 +182,7 @@ def renew_certificate(session: Session) -> None:
       quorate node renew-certificate
     """
     from quorate.node.config.paths import FilePaths
-    from quorate.node.keys.own_certificate import renew_certificate
+    from quorate.node.keys.local_certificate import renew_certificate
 
     reason = renew_certificate(FilePaths.from_environment(), always=True)
     if session.as_json:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from quorate.cli.exit_statuses import ExitStatus
-from quorate.cli.other_machines import (
+from quorate.cli.remote_hosts import (
     SshSettings,
     echo_step,
     measure_hosts,
@@ -26,7 +26,7 @@ from quorate.cli.other_machines import (
 from quorate.cli.session import Session, read_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_file_content
 from quorate.model.text.formatting import pluralize
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 if TYPE_CHECKING:
     from quorate.core.validation.measurements import Measurements

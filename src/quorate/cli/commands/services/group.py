@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from quorate.cli.commands.maintenance import of_group
-from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties, parse_properties
 from quorate.cli.session import (
     Session,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.session import (
     Session,
     change_command,

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.lease_question import prompt_for_lease
-from quorate.cli.node_checks import run_preflight, with_preflight_warnings
-from quorate.cli.noun import PropertyCommand
+from quorate.cli.lease_prompt import prompt_for_lease
+from quorate.cli.preflight import run_preflight, with_preflight_warnings
+from quorate.cli.property_commands import PropertyCommand
 from quorate.cli.property_values import parse_properties
 from quorate.cli.resource_settings import (
     common_property_options,
@@ -102,7 +102,7 @@ def create(
       quorate resource create site --group web --type generic_application \
         --set command_line=/usr/local/bin/site --set user=www-data
     """
-    from quorate.schema.can_run import preflight_request
+    from quorate.schema.preflight import preflight_request
     from quorate.schema.resources import NewResource
 
     private, shared = parse_resource_properties(
@@ -184,9 +184,9 @@ def set_properties(
     Example:
       quorate resource set site --restart-threshold 5 --possible-owner node1,node2
     """
-    from quorate.model.resources.node_values import override_property_name
-    from quorate.schema.can_run import ResourcePreflightRequest
+    from quorate.model.resources.node_overrides import override_property_name
     from quorate.schema.objects import ResourceView
+    from quorate.schema.preflight import ResourcePreflightRequest
     from quorate.schema.resources import ResourceChange
 
     named = tuple(entry for owner in owners for entry in split_names(owner))

@@ -8,7 +8,7 @@ import sys
 import click
 
 from quorate.cli.exit_statuses import ExitStatus
-from quorate.cli.noun import PropertyCommandGroup
+from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import parse_properties, read_secret_properties
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import Session, change_command, local_command, read_command, reject_empty

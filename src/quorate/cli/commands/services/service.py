@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from quorate.cli.lease_question import prompt_for_lease
-from quorate.cli.other_machines import echo_step
-from quorate.cli.questions import prompt
+from quorate.cli.lease_prompt import prompt_for_lease
+from quorate.cli.prompts import prompt
+from quorate.cli.remote_hosts import echo_step
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import (
     Session,
@@ -117,7 +117,7 @@ def add(
       quorate add web --unit nginx --address 192.0.2.10/24
       quorate add db --postgresql --address 192.0.2.11/24
     """
-    from quorate.cli.node_checks import run_preflight, with_preflight_warnings
+    from quorate.cli.preflight import run_preflight, with_preflight_warnings
     from quorate.model.base import replace
     from quorate.model.problems import Refused
     from quorate.output.service_templates import (
@@ -126,8 +126,8 @@ def add(
         service_creation_requests,
         virtual_ip_group_name,
     )
-    from quorate.schema.can_run import preflight_request
     from quorate.schema.changes import BatchRequest
+    from quorate.schema.preflight import preflight_request
 
     template, answers = _select_template(
         {f"--{key.replace('_', '-')}": value for key, value in options.items() if value}

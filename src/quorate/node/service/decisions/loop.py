@@ -26,7 +26,7 @@ from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.fencing.watchdog_proof import WatchdogTimers
 from quorate.core.group_run import BringOnline, GroupController
 from quorate.core.group_run.start_order import StartOrder
-from quorate.core.incidents.lapses import LeaseExpiryTracker
+from quorate.core.incidents.lease_expiry import LeaseExpiryTracker
 from quorate.core.membership.admission_rules import barred_nodes
 from quorate.core.membership.expulsion_limit import remaining_expulsions
 from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction

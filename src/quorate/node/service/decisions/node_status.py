@@ -15,7 +15,7 @@ from quorate.core.network.paths import PathState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode
-from quorate.model.cluster.lapses import LeaseExpiryStatus
+from quorate.model.cluster.lease_expiry import LeaseExpiryStatus
 from quorate.model.cluster.membership import WatchdogStatus
 from quorate.model.cluster.topology import HeartbeatPathsStatus
 from quorate.model.cluster.versions import SoftwareInfo

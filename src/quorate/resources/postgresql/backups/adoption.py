@@ -22,7 +22,7 @@ from quorate.resources.postgresql.server.directories import (
 )
 from quorate.resources.postgresql.server.postmaster import STANDBY_MARKER, Server
 from quorate.resources.server_processes import ServerKey, find_server
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Adoption
 from quorate.sdk.resource_type import ResourceFailed

@@ -20,9 +20,7 @@ from quorate.resources.postgresql.backups.archive import (
     parse_wal_state,
 )
 from quorate.resources.postgresql.backups.catalog import Backup, BackupCatalog, segment_start_lsn
-from quorate.resources.postgresql.backups.record import BackupRecord, BackupRecordChanges, BackupRecordStore
-from quorate.resources.postgresql.backups.repository import BACKUP_RESTORE_TIMEOUT_MS, Repository
-from quorate.resources.postgresql.backups.writer import (
+from quorate.resources.postgresql.backups.ownership import (
     TAKE_REPOSITORY_COMMAND,
     WRITER_FILE,
     RepositoryWriter,
@@ -31,6 +29,8 @@ from quorate.resources.postgresql.backups.writer import (
     stanza_matches_database,
     writer_name,
 )
+from quorate.resources.postgresql.backups.record import BackupRecord, BackupRecordChanges, BackupRecordStore
+from quorate.resources.postgresql.backups.repository import BACKUP_RESTORE_TIMEOUT_MS, Repository
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.server.session import Row
 from quorate.runtime.clock import running_time_s

@@ -20,7 +20,7 @@ from quorate.resources.postgresql.backups.catalog import (
     parse_catalog,
     parse_history,
 )
-from quorate.resources.postgresql.backups.writer import WRITER_FILE, RepositoryWriter
+from quorate.resources.postgresql.backups.ownership import WRITER_FILE, RepositoryWriter
 from quorate.resources.postgresql.config.backup_properties import (
     ARCHIVE_SCRIPT_NAME,
     PGBACKREST_SEARCH_PATH,

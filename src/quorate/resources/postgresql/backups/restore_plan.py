@@ -8,10 +8,7 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.resources.database_jobs import DatabaseJobRequest, RestoreTarget
 from quorate.resources.postgresql.backups.catalog import Backup, BackupCatalog, TimelineHistory
-from quorate.resources.postgresql.backups.record import BackupRecord
-from quorate.resources.postgresql.backups.recovery import format_time
-from quorate.resources.postgresql.backups.repository import Repository
-from quorate.resources.postgresql.backups.writer import (
+from quorate.resources.postgresql.backups.ownership import (
     TAKE_REPOSITORY_COMMAND,
     RepositoryWriter,
     has_other_writer,
@@ -19,6 +16,9 @@ from quorate.resources.postgresql.backups.writer import (
     max_restore_timeline,
     writer_name,
 )
+from quorate.resources.postgresql.backups.record import BackupRecord
+from quorate.resources.postgresql.backups.recovery import format_time
+from quorate.resources.postgresql.backups.repository import Repository
 from quorate.sdk.resource_type import ResourceFailed
 
 LOGICAL_WORKERS_SETTING: Final = "max_logical_replication_workers"

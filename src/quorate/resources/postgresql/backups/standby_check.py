@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from quorate.resources.postgresql.backups.ownership import lacks_newest_backup
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.repository import Repository
-from quorate.resources.postgresql.backups.writer import lacks_newest_backup
 from quorate.runtime.clock import running_time_s
 from quorate.sdk.resource_type import ResourceProblem
 

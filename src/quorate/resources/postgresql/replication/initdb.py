@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.resources.existing_data import no_data_error
-from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.replication.rebuild import EMPTY_DIRECTORIES_SCRIPT
 from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.postmaster import Server
+from quorate.resources.progress import wait_with_progress
 from quorate.runtime.shell_scripts import shell_command
 from quorate.sdk.resource_type import Context, ResourceFailed
 

@@ -9,7 +9,6 @@ from typing import Final
 
 from quorate.model.text.amounts import format_size
 from quorate.resources.existing_data import foreign_database_error
-from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.config.configuration import MAIN_CONF, remote_conninfo, slot_name
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.replication.logins import LoginManager
@@ -24,6 +23,7 @@ from quorate.resources.postgresql.server.statements import (
     IS_PRIMARY_QUERY,
     TABLESPACE_PATHS_QUERY,
 )
+from quorate.resources.progress import wait_with_progress
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task

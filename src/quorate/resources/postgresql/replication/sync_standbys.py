@@ -7,7 +7,6 @@ from collections.abc import Collection, Mapping
 from typing import Final
 
 from quorate.model.base import replace
-from quorate.resources.long_steps import report_waiting
 from quorate.resources.postgresql.config.configuration import (
     NONEXISTENT_STANDBY_NAME,
     STANDBY_NAME_PREFIX,
@@ -20,6 +19,7 @@ from quorate.resources.postgresql.replication.lag import LagTracker
 from quorate.resources.postgresql.replication.live_config import LiveConfigManager
 from quorate.resources.postgresql.server import statements
 from quorate.resources.postgresql.server.postmaster import Server
+from quorate.resources.progress import report_waiting
 from quorate.runtime.clock import running_time_s
 from quorate.sdk.replicated_type import MembersDoNotFollow
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context

@@ -22,7 +22,7 @@ from quorate.resources.postgresql.config.configuration import SOCKET_DIRECTORY
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.config.tls import custom_tls_files
 from quorate.resources.postgresql.server.postmaster import DEFAULT_SOCKET_DIRECTORY, STANDBY_MARKER
-from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 T = TypeVar("T")

@@ -17,7 +17,6 @@ from pathlib import Path
 from typing import Final, Literal
 
 from quorate.resources.existing_data import require_no_server
-from quorate.resources.long_steps import wait_with_progress, with_timeout
 from quorate.resources.postgresql.config.configuration import (
     MAIN_CONF,
     SOCKET_DIRECTORY,
@@ -30,6 +29,7 @@ from quorate.resources.postgresql.config.tls import CA_FILE, MERGED_CA_FILE, cus
 from quorate.resources.postgresql.server.positions import HOT_STANDBY_LIMIT_SETTINGS, ControlData, parse_control_data
 from quorate.resources.postgresql.server.session import QueryFailed, Row, Session
 from quorate.resources.postgresql.server.statements import IS_REPLAY_PAUSED_QUERY, NO_TRANSACTION_TIMEOUT_SQL
+from quorate.resources.progress import wait_with_progress, with_timeout
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker
 from quorate.resources.server_processes import ServerKey
 from quorate.runtime.clock import running_time_s

@@ -10,7 +10,7 @@ from functools import partial
 from shlex import quote
 from typing import Final, Literal
 
-from quorate.cli.other_machines import echo_step
+from quorate.cli.remote_hosts import echo_step
 from quorate.cli.session import Session, print_problem
 from quorate.client.errors import CallFailed
 from quorate.model.base import replace

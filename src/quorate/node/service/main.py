@@ -36,14 +36,14 @@ from quorate.node.service.heartbeat_intervals import HeartbeatIntervalUpdater
 from quorate.node.service.hosts import HostConnections
 from quorate.node.service.link_wait import LinkWaiter
 from quorate.node.service.load_context import load_context
-from quorate.node.service.own_eviction import SelfEvictionHandler
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.problems import LocalProblemCollector
 from quorate.node.service.program_requests import ProgramRequestHandler
-from quorate.node.service.reactions import StoreChangeHandler
 from quorate.node.service.run_loop import RunLoop
+from quorate.node.service.self_eviction import SelfEvictionHandler
 from quorate.node.service.sentinel_connection import SentinelConnection, SentinelDispatcher
 from quorate.node.service.shutdown import GracefulShutdown
+from quorate.node.service.store_change_handler import StoreChangeHandler
 from quorate.node.service.watcher import Watcher
 from quorate.runtime.clock import boot_time_s
 

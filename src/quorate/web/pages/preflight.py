@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 
 from quorate.model.base import LocalValue
 from quorate.model.text.formatting import capitalize_sentence, join_names
-from quorate.schema.can_run import PreflightCheckView, ResourcePreflightResponse
+from quorate.schema.preflight import PreflightCheckView, ResourcePreflightResponse
 
 
 class PreflightFinding(LocalValue):

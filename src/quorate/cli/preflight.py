@@ -9,8 +9,8 @@ from quorate.model.base import replace
 if TYPE_CHECKING:
     from quorate.cli.session import Session
     from quorate.model.problems import Problem
-    from quorate.schema.can_run import ResourcePreflightRequest
     from quorate.schema.changes import ChangeResponse
+    from quorate.schema.preflight import ResourcePreflightRequest
 
 PREFLIGHT_TIMEOUT_S: Final = 4.0
 """Timeout after which the command continues without the preflight results. The daemon's is shorter."""
@@ -35,7 +35,7 @@ def run_preflight(
     from quorate.client.errors import OutcomeUnknown, Unavailable
     from quorate.model.problems import Refused, error, warning
     from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE
-    from quorate.schema.can_run import ResourcePreflightResponse
+    from quorate.schema.preflight import ResourcePreflightResponse
 
     try:
         answer = session.cluster.request(

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
-from quorate.core.failover.leftovers import disk_resources, may_use_disk
+from quorate.core.failover.orphaned_resources import disk_resources, may_use_disk
 from quorate.core.group_run import UpdateSpec
 from quorate.core.placement.replicas import possible_owner_nodes
 from quorate.core.view.reasons import node_name

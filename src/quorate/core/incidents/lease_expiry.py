@@ -1,6 +1,6 @@
 """Build and interpret a node's status record of its lease expiries and stalls.
 
-`model.cluster.lapses` defines the records. Other nodes use only the durations in them, because clocks may differ.
+`model.cluster.lease_expiry` defines the records. Other nodes use only the durations in them, because clocks may differ.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from quorate.core.network.discovery import timings_of
 from quorate.core.timings.suspend_limits import suspend_obstacle
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import MutableState, replace
-from quorate.model.cluster.lapses import (
+from quorate.model.cluster.lease_expiry import (
     MAX_RECORDED_PAUSES,
     PAUSE_RETENTION_S,
     LeaseExpiryStatus,

@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import AsyncGenerator
 
 from quorate.client.endpoints import Endpoint
-from quorate.client.links import LineSplitter, Request, translate_transport_errors, transport_options
 from quorate.client.responses import Response, raise_for_status
+from quorate.client.transports import LineSplitter, Request, translate_transport_errors, transport_options
 from quorate.runtime.http_clients import HttpClient
 
 

@@ -6,7 +6,7 @@ import importlib
 
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.quorum.light_address import LightWitnessKind
+from quorate.model.quorum.light_witness_address import LightWitnessKind
 from quorate.node.config.paths import FilePaths
 from quorate.ports.light_witness import LightWitness, WitnessLost
 from quorate.runtime.threads import in_thread

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.files.command_code import ExecutedFileFinder, read_shebang
+from quorate.files.executed_files import ExecutedFileFinder, read_shebang
 from quorate.files.paths import UnsafePath, locate_file, other_writers
 
 UNSAFE_PROGRAM_HINT: Final = "let only root change it, or run the program as another user"
@@ -46,7 +46,7 @@ def writable_file_problem(path: str) -> str:
 def writable_code_problem(arguments: Sequence[str], working_directory: str = "/", search_path: str = "") -> str:
     """Describe who besides root can modify the code that a command runs, or return "" if nobody can.
 
-    The first argument is the program's path. `files.command_code` defines what is treated as code. `search_path` is the
+    The first argument is the program's path. `files.executed_files` defines what is treated as code. `search_path` is the
     command's PATH, if it differs from the system's.
     """
     code = ExecutedFileFinder(Path(working_directory), search_path or _USUAL_PATH).follow_command(arguments)

@@ -14,7 +14,7 @@ from typing import Final
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_nodes
 from quorate.control.execution.names import unusable_type_error
-from quorate.control.execution.node_values import with_canonical_node_names
+from quorate.control.execution.per_node_properties import with_canonical_node_names
 from quorate.control.execution.read_context import cache_freshness
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -26,7 +26,7 @@ from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE, NodeCheck, 
 from quorate.model.resources.properties import PropertyForm
 from quorate.model.resources.resource_type import Manifest, ResourceClass, parse_private_properties, resolve_properties
 from quorate.model.text.formatting import join_names
-from quorate.schema.can_run import PreflightCheckView, ResourcePreflightRequest, ResourcePreflightResponse
+from quorate.schema.preflight import PreflightCheckView, ResourcePreflightRequest, ResourcePreflightResponse
 
 MAX_NODES_IN_MESSAGE: Final = 5
 NEGATED_VERB_PHRASES: Final = {

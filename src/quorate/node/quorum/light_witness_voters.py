@@ -22,7 +22,7 @@ from quorate.model.quorum.configuration import QuorumStorageStatus
 from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.quorum.light_state import LightWitnessStateFile
+from quorate.node.quorum.light_witness_state import LightWitnessStateFile
 from quorate.node.store_client import tls_context
 
 ETCD_STATUS_TIMEOUT_S: Final = 0.3

@@ -13,7 +13,7 @@ from typing import Final
 
 from quorate.core.eligibility.checks import check_penalty
 from quorate.core.failover.decision import Decision, DecisionResult, incarnation_of, stop_assignment
-from quorate.core.failover.limit import failed_node_retry_at_s
+from quorate.core.failover.failover_limits import failed_node_retry_at_s
 from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState

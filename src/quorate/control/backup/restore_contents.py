@@ -40,7 +40,7 @@ from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.database_jobs import BACKUP_WRITER_KEY
 from quorate.model.resources.group_data import GroupData
 from quorate.model.resources.names import full_name
-from quorate.model.resources.node_values import map_override_nodes, override_node
+from quorate.model.resources.node_overrides import map_override_nodes, override_node
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupIntent, GroupSetSpec, GroupSpec, ResourceSpec
 

@@ -7,8 +7,8 @@ import ssl
 from typing import Final, TypeVar
 
 from quorate.client.errors import NoConnection, OutcomeUnknown
-from quorate.client.links import CONNECT_TIMEOUT_S
 from quorate.client.responses import Response, decode_response, raise_for_status
+from quorate.client.transports import CONNECT_TIMEOUT_S
 from quorate.model.base import Value, encode
 from quorate.model.problems import error
 from quorate.runtime.direct_http import DirectHttpClient

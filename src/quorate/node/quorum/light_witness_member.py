@@ -16,7 +16,7 @@ import os
 import shutil
 from typing import Final
 
-from quorate.adapters.etcd.program import etcd_launch_command
+from quorate.adapters.etcd.member_config import etcd_launch_command
 from quorate.adapters.kernel.routes import RouteManager
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec

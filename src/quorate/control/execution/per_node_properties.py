@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from quorate.control.execution.lookup import find_node
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, error
-from quorate.model.resources.node_values import (
+from quorate.model.resources.node_overrides import (
     OVERRIDE_SEPARATOR,
     map_override_nodes,
     override_node,

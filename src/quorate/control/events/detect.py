@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from quorate.control.events.describe_configuration import SpecEventDetector
-from quorate.control.events.describe_networks import NetworkEventDetector, affects_networks
+from quorate.control.events.detect_network_changes import NetworkEventDetector, affects_networks
+from quorate.control.events.detect_spec_changes import SpecEventDetector
 from quorate.control.events.event import ClusterEvent, EventData
 from quorate.control.execution.group_state import last_group_status
 from quorate.core.incidents.planned_moves import describe_moves

@@ -9,7 +9,7 @@ from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.local_time import format_local_time
 from quorate.core.eligibility.unit_control import clean_stop_reason
-from quorate.core.failover.leftovers import misplaced_resources
+from quorate.core.failover.orphaned_resources import misplaced_resources
 from quorate.core.fencing.available_proof import missing_secrets, nodes_needing_manual_fencing
 from quorate.core.fencing.required_proof import fencing_shortfall, required_proof_level
 from quorate.core.group_run.unmanaged import server_problems, unmanaged_servers_status

@@ -9,17 +9,17 @@ import secrets
 from typing import Final
 
 from quorate.core.quorum.light_witness import RECORD_LOST_MESSAGE, RECORD_ROLLED_BACK_MESSAGE
-from quorate.model.quorum.light_address import LightWitnessKind
 from quorate.model.quorum.light_witness import (
     HOLDER_CLOSED,
     HOLDER_EITHER_NODE,
     LightWitnessRecord,
     next_witness_record,
 )
+from quorate.model.quorum.light_witness_address import LightWitnessKind
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.quorum.light_config import open_witness
-from quorate.node.quorum.light_state import LightWitnessStateFile
+from quorate.node.quorum.light_witness_config import open_witness
+from quorate.node.quorum.light_witness_state import LightWitnessStateFile
 from quorate.ports.light_witness import LightWitness, WitnessLost
 
 WITNESS_REQUEST_TIMEOUT_S: Final = 5.0

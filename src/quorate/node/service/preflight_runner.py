@@ -11,7 +11,7 @@ from typing import Final
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, PreflightRequest, PreflightResult
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 
 PREFLIGHT_TIMEOUT_S: Final = 2.0

@@ -1,6 +1,6 @@
 """Rotate the keys that all nodes share, and warn while a rotation is in progress (decision 0151).
 
-The cluster rotates the shared keys automatically when a node is evicted. `node.keys.key_replacement` does the work on
+The cluster rotates the shared keys automatically when a node is evicted. `node.keys.key_rotation_task` does the work on
 each node.
 """
 

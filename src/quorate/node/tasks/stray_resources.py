@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from quorate.core.failover.leftovers import resources_to_probe
+from quorate.core.failover.orphaned_resources import resources_to_probe
 from quorate.files.start_markers import resources_with_start_marker
 from quorate.model import keys
 from quorate.node.context import NodeContext

@@ -12,7 +12,7 @@ import click
 
 from quorate.cli.session import reject_empty
 from quorate.cli.terminal import echo
-from quorate.runtime.own_programs import python_module_argv
+from quorate.runtime.command_lines import python_module_argv
 
 if TYPE_CHECKING:
     from quorate.core.validation.measurements import Measurements

@@ -16,9 +16,9 @@ from quorate.node.log import log
 from quorate.node.service.decisions.loop import DaemonStateMachine
 from quorate.node.service.heartbeat_intervals import HeartbeatIntervalUpdater
 from quorate.node.service.hosts import HostConnections
-from quorate.node.service.own_eviction import SelfEvictionHandler
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.run_loop import RunLoop
+from quorate.node.service.self_eviction import SelfEvictionHandler
 from quorate.node.service.shutdown import GracefulShutdown
 from quorate.runtime.clock import boot_time_s
 

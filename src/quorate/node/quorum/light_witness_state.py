@@ -10,7 +10,7 @@ from typing import Final
 
 from quorate.model.base import Value, decode, encode, replace
 from quorate.node.config.identity import write_file_atomically
-from quorate.runtime.disk_work import DiskExecutor
+from quorate.runtime.disk_executor import DiskExecutor
 
 DISK_IO_TIMEOUT_S: Final = 5.0
 

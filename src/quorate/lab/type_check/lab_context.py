@@ -10,11 +10,11 @@ from pathlib import Path
 
 from quorate.adapters.process.launcher import Launcher
 from quorate.files.key_names import HEARTBEAT_KEY_BYTES
-from quorate.lab.type_check.trial_cluster import NODE_NAME, FakeCluster
+from quorate.lab.type_check.fake_cluster import NODE_NAME, FakeCluster
 from quorate.model.resources.properties import PropertyValue
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import VirtualIpManager
-from quorate.resource_host.facilities.authority import DerivedCa
+from quorate.resource_host.facilities.derived_ca import DerivedCa
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.mounts import MountManager
 from quorate.resource_host.facilities.processes import ProcessManager

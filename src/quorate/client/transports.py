@@ -1,6 +1,6 @@
 """HTTP connections to one node.
 
-`BlockingTransport` is for programs without asyncio, and `client.async_link` for programs with it. Both have the same
+`BlockingTransport` is for programs without asyncio, and `client.async_transport` for programs with it. Both have the same
 methods, so that `client.connection` can use either. The methods of `BlockingTransport` are coroutines that never suspend.
 """
 
@@ -163,7 +163,7 @@ def transport_options(endpoint: Endpoint) -> dict[str, Any]:
     """Return the arguments for an HTTP client that connects to this endpoint."""
     if endpoint.socket is not None:
         return {"uds": str(endpoint.socket), "tls": None}
-    from quorate.client.known_servers import PinnedKeysSSLContext  # the ssl module is slow to import
+    from quorate.client.key_pinning import PinnedKeysSSLContext  # the ssl module is slow to import
 
     assert endpoint.context is not None
     assert endpoint.context_directory is not None

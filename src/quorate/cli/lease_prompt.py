@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING
 
-from quorate.cli.questions import prompt
+from quorate.cli.prompts import prompt
 from quorate.cli.terminal import echo
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from typing import Final
 from quorate.core.group_run import restart_policy
 from quorate.core.group_run.commands import Command, ForceOffline
 from quorate.core.group_run.order import ResourceOrder
-from quorate.core.group_run.resource_run import ResourceTracker
+from quorate.core.group_run.resource_tracker import ResourceTracker
 from quorate.model.resources.workload import STOPPED_STATES, GroupIntent, Reason, ResourceSpec
 from quorate.model.text.formatting import pluralize
 

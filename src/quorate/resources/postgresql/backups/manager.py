@@ -16,7 +16,6 @@ from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
 from quorate.model.resources.replication import BackupTimes
 from quorate.resources.job_schedule import last_scheduled_time_s
-from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.backups.adoption import DataAdopter
 from quorate.resources.postgresql.backups.jobs import JobRunner, cancel_tasks
 from quorate.resources.postgresql.backups.maintenance import RepositoryMaintainer, wall_clock_s
@@ -31,6 +30,7 @@ from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.positions import PrimaryState
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.resources.postgresql.server.session import QueryFailed, Row
+from quorate.resources.progress import wait_with_progress
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import Context, Json, ResourceFailed, ResourceProblem
