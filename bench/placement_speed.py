@@ -27,7 +27,7 @@ from quorate.model.resources.workload import (
     ResourceState,
     ResourceStatus,
 )
-from quorate.node.service.decisions.coordinator import Coordinator
+from quorate.node.daemon.decisions.coordinator import Coordinator
 
 NODES, GROUPS, STATUSES = 64, sized(10_000, 128), sized(200, 2)
 PLACEMENT_S, LOSS_S, STATUS_S = 1.5, 0.150, 0.002

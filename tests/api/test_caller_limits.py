@@ -23,7 +23,7 @@ from quorate.api.caller_limits import THREADS_PER_CALLER
 from quorate.api.forwarding import Forwarder
 from quorate.api.routes import ROUTES
 from quorate.control.execution.access import Caller, Role
-from quorate.node.service.resource_types import InstalledTypes
+from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.resources.ocf import metadata
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread, with_cpu_accounting

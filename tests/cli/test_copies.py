@@ -19,7 +19,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import Reason, ResourceStatus
-from quorate.node.service.decisions.coordinator import Coordinator
+from quorate.node.daemon.decisions.coordinator import Coordinator
 
 PROGRAM = ("--program", "/bin/sleep 9", "user=nobody", "--no-start")
 

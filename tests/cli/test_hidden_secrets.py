@@ -11,8 +11,8 @@ from in_memory.quiet_host import QuietHost
 
 from quorate.model.base import encode
 from quorate.model.resources.resource_type import resolve_properties
-from quorate.node.service.decision_log import DecisionLog
-from quorate.node.service.host_connection import build_open_message
+from quorate.node.daemon.decision_log import DecisionLog
+from quorate.node.daemon.host_connection import build_open_message
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance

@@ -14,7 +14,7 @@ from quorate.model.records import Put
 from quorate.model.resources.node_check import NodeCheck, PreflightResult
 from quorate.model.resources.node_overrides import effective_values
 from quorate.model.resources.workload import ResourceSpec
-from quorate.node.service.host_connection import ResourceContext, build_open_message
+from quorate.node.daemon.host_connection import ResourceContext, build_open_message
 from quorate.schema.preflight import ResourcePreflightRequest
 
 GENERAL = {"address": "192.0.2.80", "network": "eth1"}

@@ -146,7 +146,7 @@ EVERYDAY = (
 LIBRARIES = {"quorate", "click", "msgspec", "typing_extensions"}
 SLOW = (
     *("asyncio", "concurrent", "email", "hashlib", "http", "importlib.metadata", "logging", "ssl", "subprocess"),
-    *("quorate.api", "quorate.control", "quorate.node.service", "quorate.resources", "quorate.sdk"),
+    *("quorate.api", "quorate.control", "quorate.node.daemon", "quorate.resources", "quorate.sdk"),
 )
 MAX_OWN_MODULES = 133
 

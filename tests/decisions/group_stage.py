@@ -35,7 +35,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.units import UnitsStatus, UnitState
 from quorate.model.resources.workload import EMPTY_RESOURCE_FLAGS, Assignment, ResourceFlags, ResourceSpec
 from quorate.model.text.formatting import humanize_identifier
-from quorate.node.service.decisions.coordinator import NodeUptimeTracker
+from quorate.node.daemon.decisions.coordinator import NodeUptimeTracker
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup
 from quorate.schema.nodes import DrainRequest, ResumeRequest

@@ -20,9 +20,9 @@ from quorate.model.records import Delete, Guard, KeyAbsent, KeyUnchanged, StoreP
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.replication import ReplicaStatus
 from quorate.model.resources.workload import EMPTY_RESOURCE_FLAGS, Assignment, ResourceFlags, ResourceState
-from quorate.node.service.decisions.coordinator import Coordinator
-from quorate.node.service.decisions.group_owner import LocalGroupManager
-from quorate.node.service.decisions.outputs import HostCommand
+from quorate.node.daemon.decisions.coordinator import Coordinator
+from quorate.node.daemon.decisions.group_owner import LocalGroupManager
+from quorate.node.daemon.decisions.outputs import HostCommand
 
 START_WALL_S = 1_800_000_000.0
 """08:00 in UTC."""

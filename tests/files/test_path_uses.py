@@ -19,7 +19,7 @@ from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.resources.properties import PATH_FORMS, PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import check_manifest, resolve_properties
-from quorate.node.service.resource_types import InstalledTypes
+from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.ports.alerts import AlertMessage
 from quorate.ports.quorum_storage import ClaimRefused, RaftPosition
 from quorate.resources import BUILT_IN_TYPES, find_manifest

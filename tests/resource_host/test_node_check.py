@@ -16,7 +16,7 @@ from quorate.model.base import encode
 from quorate.model.resources.node_check import PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import resolve_properties
-from quorate.node.service.preflight_runner import PreflightRunner
+from quorate.node.daemon.preflight_runner import PreflightRunner
 from quorate.resources import find_manifest
 from quorate.resources.loading.custom_types import types_directory
 from quorate.runtime.command_lines import python_module_argv

@@ -18,7 +18,7 @@ from quorate.core.programs.program_locks import ProgramLocks
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.replication import ReplicaStatus
-from quorate.node.service.program_requests import ProgramRequestHandler
+from quorate.node.daemon.program_requests import ProgramRequestHandler
 from quorate.resources import UnknownType, find_type
 from quorate.resources.ocf.replica import CloneRoles, OcfReplica, notify_variables
 from quorate.sdk.memory import MemoryContext, MemoryValues, World

@@ -19,7 +19,7 @@ from quorate.control.queries.resource_types import show_type
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.problems import Refused
-from quorate.node.service.resource_types import InstalledTypes
+from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.resources import find_type
 from quorate.resources.loading.custom_types import types_directory
 from quorate.sdk.testing import check_conformance

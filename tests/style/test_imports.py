@@ -55,7 +55,7 @@ HOMES = {
         "web.wizards",
     ],
     "tomlkit": ["node.config.settings", "cli.*"],
-    "uvicorn": ["adapters.http_connection", "api.*", "node.service.main", "web.server"],
+    "uvicorn": ["adapters.http_connection", "api.*", "node.daemon.main", "web.server"],
     "yaml": ["wire.configuration_file"],
 }
 """Each large library and the modules that may import it. `x.*` means all modules below x."""
@@ -129,7 +129,7 @@ def test_loading_the_sentinel_loads_no_large_library(graph: grimp.ImportGraph) -
 
 def test_loading_the_service_loads_no_library_that_it_needs_later_or_never() -> None:
     """A new service must renew its lease first. It loads these libraries afterwards, in a thread."""
-    program = "import quorate.node.service.main, sys; print(*sys.modules)"
+    program = "import quorate.node.daemon.main, sys; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True).stdout.split()
     assert not {"cryptography", "httpx2"}.intersection(loaded)
 
@@ -140,7 +140,7 @@ def test_libraries_that_parse_python_code_are_loaded_by_one_module(loader: str) 
     """A starting service runs both loaders at once. Python 3.11 raises SystemError if two threads parse code."""
     program = f"""
 import ast, builtins, ssl, traceback
-from quorate.node.service.api_listeners import {loader} as load
+from quorate.node.daemon.api_listeners import {loader} as load
 def noting(source, file, mode, flags=0, compile=compile, **more):
     if flags & ast.PyCF_ONLY_AST:
         loading = [at.filename for at in traceback.extract_stack() if at.name == "<module>"]

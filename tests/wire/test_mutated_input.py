@@ -52,8 +52,8 @@ from quorate.model.quorum.light_witness_address import parse_light_witness_addre
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.resources.dependency import parse_dependency
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
+from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.node.etcd.release_check import parse_version
-from quorate.node.service.resource_types import InstalledTypes
 from quorate.ports.quorum_storage import RaftPosition, StorageClaim
 from quorate.runtime import netlink
 from quorate.wire import (

@@ -46,7 +46,7 @@ def property_lookup_for_type(session: Session, type_name: str) -> Callable[[str]
     try:
         shown = session.fetch(TypeView, "resource-types", type_name)
     except Refused:
-        from quorate.node.service.resource_types import InstalledTypes
+        from quorate.node.daemon.resource_types import InstalledTypes
 
         manifest = InstalledTypes().find(type_name)
         return manifest.find if manifest is not None else lambda _: None

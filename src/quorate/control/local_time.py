@@ -1,6 +1,6 @@
 """Time in the cluster's time zone, for decisions and messages. Time windows depend on the local hour.
 
-Only the coordinator knows how long nodes have been up (`node.service.decisions.coordinator`). Explanations and
+Only the coordinator knows how long nodes have been up (`node.daemon.decisions.coordinator`). Explanations and
 forecasts treat every node as if it had just come up. So they can show a group waiting for a stable node, although the
 coordinator knows that this wait is over.
 """

@@ -18,7 +18,7 @@ from quorate.model.problems import Refused
 from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyKind
 from quorate.model.resources.resource_type import Manifest, RequiredDependency, ResourceClass, Timeouts
 from quorate.model.resources.type_reports import ResourceTypesStatus
-from quorate.node.service.host_connection import build_open_message
+from quorate.node.daemon.host_connection import build_open_message
 from quorate.schema.resources import ResourceChange
 
 

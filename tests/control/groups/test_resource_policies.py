@@ -32,7 +32,7 @@ from quorate.model.resources.probation import health_check_digest, settings_dige
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupStatus, ResourceFlags, ResourceStatus
 from quorate.model.text.formatting import format_repeat_count
-from quorate.node.service.host_connection import flags_from_report
+from quorate.node.daemon.host_connection import flags_from_report
 from quorate.output.views import to_page
 from quorate.schema.groups import MoveRequest
 from quorate.schema.resources import ResourceChange

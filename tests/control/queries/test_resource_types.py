@@ -10,7 +10,7 @@ from quorate.control.execution.names import unusable_type_error
 from quorate.control.queries.resource_types import list_types, show_type
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Refused
-from quorate.node.service.resource_types import InstalledTypes
+from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.resources.loading.custom_types import types_directory
 
 

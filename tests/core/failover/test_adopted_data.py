@@ -14,8 +14,8 @@ from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.problems import Refused
 from quorate.model.resources.workload import GroupIntent
-from quorate.node.service.decisions.group_owner import LocalGroupManager
-from quorate.node.service.decisions.outputs import ReplicaCommand
+from quorate.node.daemon.decisions.group_owner import LocalGroupManager
+from quorate.node.daemon.decisions.outputs import ReplicaCommand
 from quorate.runtime.overriding import override
 from quorate.schema.groups import AdoptionRequest
 

@@ -53,9 +53,9 @@ from quorate.model.resources.workload import (
     ResourceSpec,
     ResourceState,
 )
-from quorate.node.service.decisions.group_owner import LocalGroupManager
-from quorate.node.service.decisions.outputs import ReplicaCommand
-from quorate.node.service.decisions.replicas import POSITION_REPORT_INTERVAL_S, ReplicaManager
+from quorate.node.daemon.decisions.group_owner import LocalGroupManager
+from quorate.node.daemon.decisions.outputs import ReplicaCommand
+from quorate.node.daemon.decisions.replicas import POSITION_REPORT_INTERVAL_S, ReplicaManager
 from quorate.runtime.overriding import override
 from quorate.schema.nodes import ConfirmPowerOffRequest
 

@@ -14,7 +14,7 @@ from quorate.model.base import decode
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.topology import AdapterStatus, HeartbeatPathsStatus, NetworkSpec, NodeAdaptersStatus
 from quorate.model.records import Put
-from quorate.node.service.decisions.node_status import paths_status_request
+from quorate.node.daemon.decisions.node_status import paths_status_request
 
 NETWORK = NetworkSpec(id="net", name="a", prefixes=("10.77.1.0/24",))
 

@@ -27,8 +27,8 @@ from quorate.model.quorum.light_witness import HOLDER_EITHER_NODE, next_witness_
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
+from quorate.node.daemon.peers import PeerEndpoints
 from quorate.node.etcd.voters import _nodes_losing_vote
-from quorate.node.service.peers import PeerEndpoints
 from quorate.node.setup.force_quorum_plan import plan_forcing
 
 WITNESS = QUORUM_RESOURCE_VOTER_ID

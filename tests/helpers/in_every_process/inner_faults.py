@@ -69,7 +69,7 @@ class _Faults:
 
 def install() -> None:
     """Prepare the service of a node. Do nothing in other processes."""
-    if "quorate.node.service.main" not in sys.orig_argv:
+    if "quorate.node.daemon.main" not in sys.orig_argv:
         return
     faults, supervise, make_pool = _Faults(Path(os.environ[SWITCH])), Supervisor.run, ThreadLimiter.__init__
 

@@ -5,7 +5,7 @@ import os
 import sys
 
 _SERVERS = (
-    "quorate.node.service.main",
+    "quorate.node.daemon.main",
     "quorate.resource_host",
     "quorate.web.server",
     "quorate.node.quorum.storage_process",

@@ -31,7 +31,7 @@ from quorate.model.resources.workload import (
     SeparationLevel,
     should_be_online,
 )
-from quorate.node.service.decisions.coordinator import Coordinator
+from quorate.node.daemon.decisions.coordinator import Coordinator
 
 NOW = DecisionTime(1000.0)
 

@@ -18,7 +18,7 @@ from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.context import NodeContext
-from quorate.node.service.decisions.loop import DaemonStateMachine
+from quorate.node.daemon.decisions.loop import DaemonStateMachine
 from quorate.node.store_client import PrefixedStore
 from quorate.telemetry import Measurements
 

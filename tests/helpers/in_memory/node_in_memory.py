@@ -44,11 +44,11 @@ from quorate.model.resources.node_check import NodeCheck, PreflightRequest, Pref
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceState, ResourceStatus, should_be_online
 from quorate.model.security.users import RoleName, UserCertificate
 from quorate.node.config.paths import FilePaths
+from quorate.node.daemon.resource_types import InstalledTypes
+from quorate.node.daemon.support_data import SupportDataCollector
 from quorate.node.etcd.witness_log import WitnessLogPositionFile
 from quorate.node.keys.certificate_signer import CertificateSigner, build_pki_files, issue_credentials
 from quorate.node.keys.key_files import generate_keys, initial_keys
-from quorate.node.service.resource_types import InstalledTypes
-from quorate.node.service.support_data import SupportDataCollector
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.worker import Worker, WorkerName
 from quorate.schema.events import Event

@@ -63,7 +63,7 @@ def make(directory: Path) -> Path:
         "quorate/__init__.py": "import pkgutil\n__path__ = pkgutil.extend_path(__path__, __name__)\n",
         "quorate/node/__init__.py": "",
         "quorate/node/sentinel/sentinel.py": WAIT,
-        "quorate/node/service/main.py": WAIT,
+        "quorate/node/daemon/main.py": WAIT,
         "quorate/resource_host.py": WAIT,
     }
     for path, text in programs.items():

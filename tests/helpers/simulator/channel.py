@@ -15,7 +15,7 @@ ToSentinel = Order | Renewal | SuspendLimits | None
 class Channel:
     """Simulates the connection between the sentinel and the service of one node, with delays and breaks (design §2).
 
-    The simulated connection works like `node.sentinel.daemon_connection` and `node.service.sentinel_connection`. Only
+    The simulated connection works like `node.sentinel.daemon_connection` and `node.daemon.sentinel_connection`. Only
     the first report of a connection contains the order that a former service left. A service ends if its connection to
     the sentinel breaks. The sentinel still reads what a service wrote before it ended.
     """

@@ -1,6 +1,6 @@
 """Simulate the resource hosts of a node, which start and stop resources and report their states.
 
-The simulated host works like `resource_host/` and `node.service.host_connection`. A new connection between service and
+The simulated host works like `resource_host/` and `node.daemon.host_connection`. A new connection between service and
 host begins with the list of all resources. Commands and reports that are on their way are lost if the connection
 breaks. A host that died is started again after all its resources have ended.
 """
@@ -19,7 +19,7 @@ from simulator.machine import Machine, ProcessName
 from simulator.options import Options
 
 RECONNECT_S = 0.02
-"""How long the service waits before it connects to its host again, as in `node.service.host_connection.RETRY_S`."""
+"""How long the service waits before it connects to its host again, as in `node.daemon.host_connection.RETRY_S`."""
 RESTART_S = 0.25
 """The time that a new resource host needs to start, in seconds."""
 

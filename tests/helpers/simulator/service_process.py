@@ -1,6 +1,6 @@
 """Simulate the service of a node, with its real run loop, its requests to the database, and its watch.
 
-The simulation calls each step of the loop. The simulated process works like `node.service` and `node.store_client`.
+The simulation calls each step of the loop. The simulated process works like `node.daemon` and `node.store_client`.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ from quorate.core.network.paths import PathState
 from quorate.model.base import replace
 from quorate.model.records import CommitResult, StoreSnapshot
 from quorate.model.resources.workload import ResourceState
-from quorate.node.service.decisions.loop import MAX_STEP_INTERVAL_S, DaemonStateMachine
-from quorate.node.service.decisions.outputs import (
+from quorate.node.daemon.decisions.loop import MAX_STEP_INTERVAL_S, DaemonStateMachine
+from quorate.node.daemon.decisions.outputs import (
     AssignmentDecided,
     ConnectToHost,
     GroupStateChanged,
@@ -46,7 +46,7 @@ from simulator.resource_host import Inventory, SimHost, State
 from simulator.store import SimStore
 
 READ_PAUSE_S = 0.1
-"""How long the service waits before it tries to read the database again, as in `node.service.READ_PAUSE_S`."""
+"""How long the service waits before it tries to read the database again, as in `node.daemon.READ_PAUSE_S`."""
 WATCH_RETRY_S = 0.05
 
 
@@ -159,7 +159,7 @@ class SimService:
         if self.loop is not None:
             self.loop.on_report(report)
             self._disk.look(report)
-            if not self._channel.has_newer_report:  # as in `node.service.sentinel_connection`
+            if not self._channel.has_newer_report:  # as in `node.daemon.sentinel_connection`
                 self._look()
 
     def take_paths(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
@@ -168,7 +168,7 @@ class SimService:
             self.loop.on_paths(paths, duplicate_nodes)
 
     def take_host(self, reported: State | Inventory) -> None:
-        """Let the service process what the resource host reports, as `node.service.hosts` does.
+        """Let the service process what the resource host reports, as `node.daemon.hosts` does.
 
         A host reports the state of one resource, or the list of all its resources.
         """

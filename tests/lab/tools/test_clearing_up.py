@@ -195,7 +195,7 @@ def test_lab_without_root_uses_directories_and_loopback_addresses(directory: Pat
     machine = lab.machine(1)
     with pytest.MonkeyPatch.context() as environment:
         environment.setenv("PYTHONPATH", str(programs))
-        backends.start(lab.backend, machine, python_module_argv("quorate.node.service.main"), tmp_path / "log")
+        backends.start(lab.backend, machine, python_module_argv("quorate.node.daemon.main"), tmp_path / "log")
     tick = threading.Event()
     while not lab.status()[0][0].processes.get("service"):
         tick.wait(0.01)

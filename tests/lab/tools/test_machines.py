@@ -215,7 +215,7 @@ def test_machine_that_ended_by_itself_starts_again_although_its_network_still_ex
 def test_processes_of_a_node_can_be_paused_and_killed_by_role(lab: Lab) -> None:
     for module in (
         "quorate.node.sentinel.sentinel",
-        "quorate.node.service.main",
+        "quorate.node.daemon.main",
         "quorate.resource_host",
         "quorate.resource_host",
     ):

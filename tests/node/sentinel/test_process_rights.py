@@ -85,7 +85,7 @@ def test_database_process_can_write_only_its_data_directory(node: Node) -> None:
 
 def test_service_process_lacks_the_capabilities_that_it_does_not_need(node: Node) -> None:
     everything = capabilities(os.getpid(), "CapBnd")
-    assert capabilities(node.process("quorate.node.service.main"), "CapBnd") == everything - UNNEEDED_CAPABILITIES
+    assert capabilities(node.process("quorate.node.daemon.main"), "CapBnd") == everything - UNNEEDED_CAPABILITIES
 
 
 def test_programs_of_resources_can_have_capabilities_that_their_host_lacks(node: Node) -> None:

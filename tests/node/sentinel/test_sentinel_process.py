@@ -72,7 +72,7 @@ def test_node_forms_its_cluster_stops_cleanly_and_can_start_again(node: Node) ->
     running = " ".join(node.processes().values())
     assert all(
         part in running
-        for part in ("quorate.node.sentinel.sentinel", "quorate.node.service.main", "quorate.resource_host", "etcd")
+        for part in ("quorate.node.sentinel.sentinel", "quorate.node.daemon.main", "quorate.resource_host", "etcd")
     )
     assert node.file_paths.cluster_formed.exists()
     # The sentinel reports the lease after the node is up, and a node that is alone soon has a longer one.
@@ -104,18 +104,18 @@ def test_killed_sentinel_leaves_no_process_and_the_node_can_start_again(running:
 
 def test_killed_service_is_restarted_and_coordinates_the_cluster_again(running: Node) -> None:
     """The node may have to form the cluster again: a new service needs about the time of a lease to start."""
-    previous = running.process("quorate.node.service.main")
+    previous = running.process("quorate.node.daemon.main")
     store = running.process("etcd")
     os.kill(previous, signal.SIGKILL)
     running.until(lambda: has_ended(previous) and running.leads())
-    assert running.process("quorate.node.service.main") != previous
+    assert running.process("quorate.node.daemon.main") != previous
     assert running.process("etcd") == store
     running.close()  # it can still lose its lease, so no other test may use it
 
 
 @pytest.mark.conformance("RM-01")
 def test_service_continues_when_the_resource_host_is_killed(running: Node) -> None:
-    service, previous = running.process("quorate.node.service.main"), running.process("quorate.resource_host")
+    service, previous = running.process("quorate.node.daemon.main"), running.process("quorate.resource_host")
     assert service != previous
     os.kill(previous, signal.SIGKILL)
     running.until(
@@ -124,7 +124,7 @@ def test_service_continues_when_the_resource_host_is_killed(running: Node) -> No
         )
     )
     running.until(running.leads)
-    assert running.process("quorate.node.service.main") == service
+    assert running.process("quorate.node.daemon.main") == service
 
 
 def test_killed_database_member_is_restarted(running: Node) -> None:
@@ -138,14 +138,14 @@ def test_killed_database_member_is_restarted(running: Node) -> None:
 def priorities_of(node: Node) -> list[tuple[int, int]]:
     """Return the scheduling policy and the nice value of the sentinel and the service."""
     assert node.sentinel is not None
-    pids = node.sentinel.pid, node.process("quorate.node.service.main")
+    pids = node.sentinel.pid, node.process("quorate.node.daemon.main")
     return [(os.sched_getscheduler(pid), os.getpriority(os.PRIO_PROCESS, pid)) for pid in pids]
 
 
 def test_node_continues_with_the_installed_release_and_keeps_its_lease(running: Node) -> None:
     """The node was not installed from a package, so it executes its own release again."""
     assert running.sentinel is not None
-    previous = {part: running.process(part) for part in ("quorate.node.service.main", "quorate.resource_host", "etcd")}
+    previous = {part: running.process(part) for part in ("quorate.node.daemon.main", "quorate.resource_host", "etcd")}
     priorities, logged = priorities_of(running), len(running.sentinel_log.read_text())
     assert running.get("/v1/nodes/n1/upgrade", "POST") is not None
     running.until(lambda: all(has_ended(pid) for part, pid in previous.items() if part != "etcd"))

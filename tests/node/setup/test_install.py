@@ -17,7 +17,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.records import Put
 from quorate.model.resources.workload import CORE_GROUP_ID
-from quorate.node.service.watcher import Watcher
+from quorate.node.daemon.watcher import Watcher
 from quorate.node.setup.create import core_group_records
 
 

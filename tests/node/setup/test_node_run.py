@@ -12,7 +12,7 @@ from user_folders import files_below
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.node.config.identity import SavedCluster, save_cluster
 from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
-from quorate.node.service.load_context import PREVENT_QUORUM_ENV_VAR, load_context
+from quorate.node.daemon.load_context import PREVENT_QUORUM_ENV_VAR, load_context
 from quorate.node.setup.create import SetupOptions, create_cluster
 
 RUN = (sys.executable, "-c", "from quorate.cli.main import main; main()", "node", "run", "--root")

@@ -13,7 +13,7 @@ from in_memory.task_context import GivenContext
 
 from quorate.model.quorum.store_member import NearlyFullDisk
 from quorate.model.resources.workload import ResourceSpec
-from quorate.node.service.resource_types import InstalledTypes
+from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.node.tasks.disk_space import (
     SUFFICIENT_FREE_DATA_BYTES,
     DiskSpaceTask,

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.node.service.upgrade import UpgradeRefused, installed_python
+from quorate.node.daemon.upgrade import UpgradeRefused, installed_python
 from quorate.node.tasks.installed_version import installed_version
 
 

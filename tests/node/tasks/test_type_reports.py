@@ -11,7 +11,7 @@ from in_memory.node_in_memory import faces_world
 from in_memory.task_context import GivenContext
 
 from quorate.model.resources.type_reports import ResourceTypesStatus
-from quorate.node.service.resource_types import InstalledTypes
+from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.node.tasks.type_reports import TypeReportTask
 
 OWN = """

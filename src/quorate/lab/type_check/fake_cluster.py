@@ -13,7 +13,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import error
 from quorate.model.records import StorePosition, WatchEvent
 from quorate.model.resources.properties import PropertyValue
-from quorate.node.service.pacemaker_status import pacemaker_status
+from quorate.node.daemon.pacemaker_status import pacemaker_status
 from quorate.resource_host.lifecycle.program_reports import ProgramStatusTracker
 from quorate.wire.program_requests import (
     NO_CONTENT_RESPONSE,

@@ -40,7 +40,7 @@ from quorate.runtime.proxy import Proxy
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.host_names import PREVIOUS_RELEASE_HOST_PREFIX
 
-DAEMON_ARGV: Final = python_module_argv("quorate.node.service.main")
+DAEMON_ARGV: Final = python_module_argv("quorate.node.daemon.main")
 PREVIOUS_DAEMON_NAME: Final = "former-service"
 """The process name of the previous release's daemon, which works until this release's daemon has started."""
 CONSOLE_PROCESS_NAME: Final = "console"

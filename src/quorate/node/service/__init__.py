@@ -1,1 +1,1 @@
-"""The daemon: it watches the store, coordinates the cluster, runs groups and serves the API."""
+"""The program that every release starts by this name before an upgrade or a downgrade. So it cannot move."""

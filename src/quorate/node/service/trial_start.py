@@ -14,10 +14,10 @@ from quorate.model.base import encode
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
+from quorate.node.daemon.load_context import load_context
 from quorate.node.etcd.release_check import check_etcd_of_node
-from quorate.node.service.load_context import load_context
 
-ENTRY_POINT_MODULES: Final = ("quorate.node.service.main", "quorate.resource_host.runner", "quorate.web.server")
+ENTRY_POINT_MODULES: Final = ("quorate.node.daemon.main", "quorate.resource_host.runner", "quorate.web.server")
 """The modules of the programs that the sentinel will start."""
 
 

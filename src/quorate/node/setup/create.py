@@ -35,9 +35,9 @@ from quorate.model.resources.properties import check_property_value
 from quorate.model.security.users import MAX_VALIDITY_DAYS, UserCertificate
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
+from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.node.keys.certificate_signer import build_pki_files, issue_credentials
 from quorate.node.keys.key_files import generate_keys, initial_keys
-from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.setup.install import NodeInstallation, address_problems, install_node, machine_problems, resolve_ports
 from quorate.node.setup.progress import ProgressCallback, ProgressReporter
 

@@ -25,7 +25,7 @@ from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.records import CommitResult, KeyValue, StorePosition, StoreSnapshot
 from quorate.model.resources.workload import EMPTY_RESOURCE_FLAGS, GroupSpec, ResourceFlags, ResourceState
-from quorate.node.service.decisions.loop import DaemonStateMachine
+from quorate.node.daemon.decisions.loop import DaemonStateMachine
 from quorate.runtime.overriding import override
 from simulator.member_disk import MemberDisk
 

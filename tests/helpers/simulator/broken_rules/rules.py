@@ -14,8 +14,8 @@ from quorate.core.authority.membership import Membership
 from quorate.core.authority.suspicion_delay import SuspicionDelay
 from quorate.core.network.sessions import PeerSessions
 from quorate.model.base import LocalValue
+from quorate.node.daemon.decisions.loop import DaemonStateMachine
 from quorate.node.sentinel.loop import SentinelLoop
-from quorate.node.service.decisions.loop import DaemonStateMachine
 from simulator.broken_rules import in_the_sentinel as sentinel
 from simulator.broken_rules import in_the_service as service
 from simulator.member_disk import MemberDisk

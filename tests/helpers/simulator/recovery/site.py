@@ -18,7 +18,7 @@ from quorate.model.base import Value, encode, replace
 from quorate.model.problems import Problem, Refused
 from quorate.model.records import Put
 from quorate.model.resources.type_reports import ResourceTypesStatus
-from quorate.node.service.decisions.loop import DaemonStateMachine
+from quorate.node.daemon.decisions.loop import DaemonStateMachine
 from quorate.schema.nodes import EvictRequest
 from simulator.cluster import SimCluster
 from simulator.options import Options
@@ -95,7 +95,7 @@ class Site(SimCluster):
     # ---------------------------------------------------------------- nodes
 
     def shut_down(self, number: int) -> bool:
-        """Stop a node as `node.service.shutdown` does, and switch it off. Return True if it has left cleanly."""
+        """Stop a node as `node.daemon.shutdown` does, and switch it off. Return True if it has left cleanly."""
         node, loop = self.nodes[number], self.daemons().get(number)
         if loop is not None:
             self.trace(number, "shuts down")

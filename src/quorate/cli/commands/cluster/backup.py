@@ -96,7 +96,7 @@ def _check(session: Session, path: Path) -> None:
     from quorate.control.backup.restore_checks import validate_backup_objects
     from quorate.control.backup.restore_contents import read_contents
     from quorate.model.problems import Problem, Refused, has_errors
-    from quorate.node.service.resource_types import InstalledTypes
+    from quorate.node.daemon.resource_types import InstalledTypes
 
     backup = read_valid_backup(path)[0]
     problems: list[Problem] = []

@@ -1,0 +1,1 @@
+"""The daemon: it watches the store, coordinates the cluster, runs groups and serves the API."""

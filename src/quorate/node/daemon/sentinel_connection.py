@@ -1,0 +1,124 @@
+"""Connect the daemon to its sentinel, and dispatch the sentinel's messages.
+
+If the connection breaks, the daemon exits: the sentinel then starts another, and two daemons must never act for one
+node.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from pathlib import Path
+
+from quorate.core.authority.messages import Report
+from quorate.core.network.paths import has_path_recovered
+from quorate.model.base import LocalValue, replace
+from quorate.node.context import NodeContext
+from quorate.node.daemon.decisions.loop import DaemonStateMachine
+from quorate.node.daemon.hosts import HostConnections
+from quorate.node.daemon.peers import PeerEndpoints
+from quorate.node.daemon.run_loop import RunLoop
+from quorate.node.daemon.shutdown import GracefulShutdown
+from quorate.node.daemon.upgrade import UpgradeTask
+from quorate.node.etcd.member_health import MemberHealthTask
+from quorate.node.log import log
+from quorate.wire import sentinel_channel as channel
+
+
+class SentinelConnection:
+    """Sends messages to the sentinel, and receives messages from it."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._reader = reader
+        self._writer = writer
+
+    @staticmethod
+    async def connect(path: Path) -> SentinelConnection:
+        """Connect to the sentinel of this node. Raises OSError if the sentinel does not listen."""
+        reader, writer = await asyncio.open_unix_connection(path, limit=channel.MAX_LINE_BYTES)
+        return SentinelConnection(reader, writer)
+
+    def send(self, message: channel.ToSentinel) -> None:
+        """Send a message to the sentinel, without waiting until the sentinel has read it."""
+        self._writer.write(channel.encode(message))
+
+    async def messages(self) -> AsyncIterator[tuple[channel.ToDaemon, bool]]:
+        """Yield (message, is_last_in_batch) for each message from the sentinel, until EOF. Raises BadLine."""
+        lines = channel.LineDecoder()
+        while data := await self._reader.read(1 << 16):
+            arrived = lines.feed(data)
+            for message in arrived:
+                match message:
+                    case Report() | channel.StopNode() | channel.Processes() | channel.Paths() | channel.StateCopied():
+                        yield message, message is arrived[-1]
+                    case _:
+                        raise channel.BadLine(
+                            f"the sentinel sent {type(message).__name__}, which only the daemon may send"
+                        )
+
+    async def close(self) -> None:
+        """Close the connection to the sentinel after all messages were sent."""
+        self._writer.close()
+        await self._writer.wait_closed()
+
+
+class SentinelDispatcher(LocalValue):
+    """Dispatches the sentinel's messages to the daemon's components."""
+
+    context: NodeContext
+    run_loop: RunLoop
+    decisions: DaemonStateMachine
+    peers: PeerEndpoints
+    hosts: HostConnections
+    shutdown: GracefulShutdown
+    member_health: MemberHealthTask
+    upgrade: UpgradeTask
+    states_changed: Callable[[], None]
+    """Notifies API clients that states have changed without a store change."""
+
+    async def receive(self, connection: SentinelConnection) -> None:
+        """Dispatch the sentinel's messages until the connection breaks.
+
+        Then make the daemon exit, because the sentinel starts another one.
+        """
+        async for message, is_newest in connection.messages():
+            match message:
+                case Report():
+                    self._on_report(message)
+                    if is_newest:  # with a step per report, a lagging daemon would never catch up
+                        self.run_loop.step_if_needed()
+                    continue
+                case channel.StopNode():
+                    self.run_loop.spawn(self.shutdown.run())
+                case channel.StateCopied():
+                    self.upgrade.on_response(message)
+                case channel.Processes(running=running, request=request, cannot_suspend=why):
+                    membership = self.context.membership
+                    membership.software = replace(membership.software, cannot_suspend=why)
+                    self.upgrade.on_reexec(request)
+                    self.context.processes = running
+                    self.member_health.set_pid(running.get("etcd", 0))
+                    self.hosts.on_processes(running)
+                case channel.Paths(paths=paths, duplicate_nodes=duplicate_nodes):
+                    self.context.view.stalled_daemons = message.stalled_services
+                    if has_path_recovered(self.decisions.paths, paths):
+                        self.hosts.announce_addresses()
+                    self.decisions.on_paths(paths, duplicate_nodes)
+            self.run_loop.step()
+        log.warning("sentinel connection", detail="the connection to the sentinel was lost, so the daemon exits")
+        self.run_loop.ended.set()
+
+    def _on_report(self, report: Report) -> None:
+        context = self.context
+        context.report = report
+        view = context.view
+        before = view.suspended_nodes, view.suspended_groups, view.lapsed_nodes, view.ending_nodes
+        self.decisions.on_report(report)
+        if before != (view.suspended_nodes, view.suspended_groups, view.lapsed_nodes, view.ending_nodes):
+            with context.supervisor.catch_errors("events"):
+                self.states_changed()
+        self.peers.on_report()
+        if report.lease_until:
+            context.measurements.lease_left_s.observe(max(0.0, report.lease_until - report.now), report.now)
+        if context.cache_updated_at and report.lease_until - report.now > context.timings.renew_margin_s:
+            self.run_loop.lease_is_safe.set()
