@@ -177,7 +177,7 @@ class Adoption(msgspec.Struct, frozen=True):
     """
 
     number: int = 0
-    directory: str = ""
+    directory: str = msgspec.field(default='', name="folder")
     given_up: tuple[str, ...] = ()
     generation: int = 0
 
@@ -272,7 +272,7 @@ class ClusterResponse(_Message, frozen=True, tag="request_answer"):
     """
 
     request_id: str
-    response: ProgramAnswer | None
+    response: ProgramAnswer | None = msgspec.field(name="answer")
 
 
 ResourceHostCommand = (

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 
 BACKUP_FORMAT_VERSION: Final = 1
 """Version of the archive format. It is incremented if an older release would misread an archive."""
@@ -44,7 +44,7 @@ class BackupManifest(Value, frozen=True, kw_only=True):
     """The size of the file with the entries."""
     sha256: str
     """The checksum of the file with the entries."""
-    passphrase: ScryptParameters | None = None
+    passphrase: ScryptParameters | None = field(default=None, name="pass_phrase")
     """The parameters for the key that encrypts the secrets. If it is None, the backup contains no secrets."""
     missing_secrets: tuple[str, ...] = ()
     """Descriptions of the secrets that the backup does not contain. They must be set again after a restore."""
@@ -53,7 +53,7 @@ class BackupManifest(Value, frozen=True, kw_only=True):
 class BackupRequest(Value, frozen=True, kw_only=True):
     """A request to back up the cluster database, optionally with encrypted secrets. The passphrase is never sent."""
 
-    passphrase: ScryptParameters | None = None
+    passphrase: ScryptParameters | None = field(default=None, name="pass_phrase")
     """The parameters with which `key` was derived from the passphrase. None: the backup has no secrets."""
     key: str = ""
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 
 DrillKind = Literal["drain", "crash", "kill", "isolate"]
 """What a drill does.
@@ -26,7 +26,7 @@ class DrillDowntime(Value, frozen=True, kw_only=True):
     """A group's downtime during a drill."""
 
     name: str
-    downtime_ms: int
+    downtime_ms: int = field(name="away_ms")
 
 
 class Drill(Value, frozen=True, kw_only=True):

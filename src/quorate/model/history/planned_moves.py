@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 from quorate.model.monitoring.incident import IncidentOutcome
 
 
@@ -14,7 +14,7 @@ class MovedGroup(Value, frozen=True, kw_only=True):
 
     id: str
     name: str
-    previous_owner: int
+    previous_owner: int = field(name="former")
     """The number of the node that the group left."""
     owner: int
     """The number of the node that owned the group at the end of the move."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 from quorate.model.security.secret import Secret
 
 AlertMode = Literal["mail", "webhook", "command"]
@@ -24,7 +24,7 @@ class AlertReceiver(Value, frozen=True, kw_only=True):
     name: str
     managed_by: str = ""
     """The label of the configuration file that manages this object (decision 0191), or empty."""
-    mode: AlertMode
+    mode: AlertMode = field(name="way")
     target: str
     """The mail addresses, the URL of the webhook, or the path of the command. Empty if the URL is a secret."""
     severity: AlertSeverity = "warning"

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 
 IncidentCause = Literal["node_lost", "resource_failed", "suspension"]
 IncidentOutcome = Literal["online", "on_hold", "failed", "offline", "next_owner_failed", "not_finished"]
@@ -42,7 +42,7 @@ class IncidentGroup(Value, frozen=True, kw_only=True):
 
     id: str
     name: str
-    previous_owner: int
+    previous_owner: int = field(name="former")
     """The number of the previous owner."""
     owner: int
     """The number of the last owner."""
@@ -79,7 +79,7 @@ class Incident(Value, frozen=True, kw_only=True):
     cause: IncidentCause
     nodes: tuple[int, ...]
     """The numbers of the nodes that failed or lost their leases, or on which the resource failed."""
-    summary: str
+    summary: str = field(name="sentence")
     """A plain sentence that says what happened."""
     began_s: float
     """The wall time at which the incident began, in seconds. Informational only."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 from quorate.model.problems import Problem
 
 DiskDivergence = Literal["", "older", "ahead"]
@@ -15,7 +15,7 @@ once had. `ahead`: it has changes that the store lacks."""
 class NearlyFullDisk(Value, frozen=True, kw_only=True):
     """A file system that a node needs, and that is nearly full."""
 
-    directory: str
+    directory: str = field(name="folder")
     """One of the node's directories on this file system."""
     percent: int
     of_inodes: bool = False

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 from quorate.model.quorum.etcd_versions import EtcdVersions
 from quorate.model.security.shared_keys import KeyRotationProgress
 
@@ -80,7 +80,7 @@ class WitnessCertificates(Value, frozen=True, kw_only=True):
 
     key_progress: KeyRotationProgress
     certificate: str
-    ca_certificates: str
+    ca_certificates: str = field(name="authorities")
     under_way: bool
     """True while a key rotation is in progress. The witness host must then poll again soon."""
 

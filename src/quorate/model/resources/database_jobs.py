@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from typing import Final, Literal
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 
 POSTGRESQL_TYPE: Final = "postgresql"
 """The name of the PostgreSQL resource type, which supports database jobs and adopting existing data."""
@@ -51,7 +51,7 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     target: RestoreTarget = RestoreTarget()
     """For `restore`, which creates a new directory and changes no other. `plan` only validates it, and names its
     backup."""
-    directory: str = ""
+    directory: str = field(default='', name="folder")
     """For `inspect`, which checks whether the data in this directory can be adopted. Empty: the data directory."""
     will_adopt: bool = False
     """For `plan`, `restore` and `inspect`: also check that the new directory can replace the data directory."""
@@ -60,7 +60,7 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     own_data: str = ""
     own_timeline: int = 0
     """The system identifier and the timeline of the replicas. The node fills in both."""
-    other_directories: tuple[str, ...] = ()
+    other_directories: tuple[str, ...] = field(default=(), name="other_folders")
     """The data directories of the other databases on this node. The node fills them in."""
 
 
@@ -80,7 +80,7 @@ class DatabaseBackup(Value, frozen=True, kw_only=True):
 class AdoptableData(Value, frozen=True, kw_only=True):
     """An existing or restored PostgreSQL data directory that a resource can take over as its data."""
 
-    directory: str
+    directory: str = field(name="folder")
     version: str
     backup: str = ""
     """The backup from which the directory was restored."""
@@ -103,7 +103,7 @@ class DatabaseJobStatus(Value, frozen=True, kw_only=True):
     """The wall time up to which `archive` or `verify` has all commits. For `plan`: when WAL was last archived."""
     reached: int = 0
     """The WAL position (LSN) up to which `archive` has archived. 0 if no primary writes to the repository."""
-    is_previous_database: bool = False
+    is_previous_database: bool = field(default=False, name="is_former_database")
     """For `plan`: the backup is from before a major upgrade, so its archive does not lead to the newest commits."""
     warnings: tuple[str, ...] = ()
 

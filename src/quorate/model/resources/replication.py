@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 from quorate.model.text.amounts import format_size
 
 ReplicationPosition = tuple[int, ...]
@@ -67,7 +67,7 @@ class DataAdoption(Value, frozen=True, kw_only=True):
     """An administrator's decision that one node's data replaces that of all other replicas, as after a restore."""
 
     node: int
-    directory: str = ""
+    directory: str = field(default='', name="folder")
     """The directory that contains the data. Empty if it is already in the replica's location."""
 
 

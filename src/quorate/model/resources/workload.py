@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Final, Literal
 
 from quorate.model.backup.checkpoint import Checkpoint
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 from quorate.model.resources.health_check import HealthCheckResult
 from quorate.model.resources.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.resources.proofs import ProofLevel
@@ -106,7 +106,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     all its effects within the stop timeout (design §4)."""
     can_be_suspended: bool = False
     """True if the type allows that the resource is frozen while its node has no lease (design §4 rule 15)."""
-    can_be_cloned: bool = False
+    can_be_cloned: bool = field(default=False, name="can_have_copies")
     """True if the type allows a resource with these properties in a cloned group."""
     tries_values: bool = False
     """True if the nodes validate new properties before they are stored."""
@@ -160,7 +160,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     preferred_site: str = ""
     reads_from: str = ""
     """The name of a group with replicas, from which the clients of this group read. Empty: none."""
-    instances: int = 1
+    instances: int = field(default=1, name="copies")
     """The number of instances: on how many nodes the group runs concurrently (`model.resources.clones`)."""
     needs_copy_of: tuple[str, ...] = ()
     """Names of the cloned groups that must have a working instance on the owner."""
@@ -300,7 +300,7 @@ class Assignment(Value, frozen=True, kw_only=True):
     at_s: float = 0.0
     """The coordinator's Unix time of the assignment. Used for delays and display, never for leases."""
     drained_from: int = 0
-    previous_owner: int = 0
+    previous_owner: int = field(default=0, name="former")
     returns_to: int = 0
     """The node to which the group returns if it does not come online on `owner`, as the move requested."""
     no_failback_to: tuple[Reason, ...] = ()

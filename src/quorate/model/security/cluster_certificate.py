@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 from quorate.model.security.secret import Secret
 
 CERTIFICATE_ASSOCIATED_DATA: Final = "cluster/certificate"
@@ -24,5 +24,5 @@ class ClusterCertificate(Value, frozen=True, kw_only=True):
     expires_s: float
     keys_number: int
     """The generation of the shared keys when the private key was created or imported. Nodes evicted later know it."""
-    is_custom: bool = False
+    is_custom: bool = field(default=False, name="from_site")
     """True if an administrator supplied the certificate, False if the cluster issued it."""

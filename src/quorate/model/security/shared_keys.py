@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.model.base import Value, replace
+from quorate.model.base import Value, replace, field
 
 _CERTIFICATE_END: Final = "-----END CERTIFICATE-----\n"
 KeyRotationStep = Literal["accept", "send", "refuse", "done"]
@@ -54,10 +54,10 @@ class SharedKeys(Value, frozen=True, kw_only=True):
     """One generation of the keys that all nodes share. Certificates and CA keys are PEM; `heartbeat_key` is hex."""
 
     number: int
-    node_ca: str
-    node_ca_key: str
-    user_ca: str
-    user_ca_key: str
+    node_ca: str = field(name="node_authority")
+    node_ca_key: str = field(name="node_authority_key")
+    user_ca: str = field(name="user_authority")
+    user_ca_key: str = field(name="user_authority_key")
     heartbeat_key: str
     secret_key: str
     """The key that encrypts secret properties. It is one line of the key file."""
@@ -71,10 +71,10 @@ class NodeKeys(Value, frozen=True, kw_only=True):
     """
 
     key_progress: KeyRotationProgress
-    node_cas: str
-    node_ca_key: str
-    user_cas: str
-    user_ca_key: str
+    node_cas: str = field(name="node_authorities")
+    node_ca_key: str = field(name="node_authority_key")
+    user_cas: str = field(name="user_authorities")
+    user_ca_key: str = field(name="user_authority_key")
     heartbeat_keys: str
     secret_keys: str
     coming: SharedKeys | None = None
