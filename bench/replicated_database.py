@@ -179,7 +179,7 @@ class Quorate(Database):
             *(1, "resource", "create", "postgres", "--group", "db", "--type", "postgresql"),
             *("--depends-on", "[db-address]", "--restart-delay-ms", "0"),
             *("--set", "access=host all all all trust"),
-            *("--set", "data_folder=/var/lib/quorate/database/data"),
+            *("--set", "data_directory=/var/lib/quorate/database/data"),
         )
         cli(1, "group", "start", "db", "--wait")
         self._create_table()

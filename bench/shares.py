@@ -81,7 +81,7 @@ def set_up(scenario: Scenario, grace_s: int) -> None:
     run(scenario, 1, *shell_command(PREPARE, disk_path(GROUP), DIRECTORY))
     types = {
         "disk": ("File System", f"device={disk_path(GROUP)}", "mount_point=/run/files"),
-        "share": ("NFS Share", f"folder={DIRECTORY}", "clients=10.77.9.0/24", f"grace_s={grace_s}"),
+        "share": ("NFS Share", f"directory={DIRECTORY}", "clients=10.77.9.0/24", f"grace_s={grace_s}"),
         "address": ("IP Address", f"address={ADDRESS}", "prefix_length=24"),
     }
     scenario.cli(1, "group", "create", GROUP)

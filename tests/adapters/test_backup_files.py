@@ -47,9 +47,9 @@ def test_backup_to_a_directory_gets_a_new_file_and_backup_to_a_file_replaces_it(
 def test_backup_to_an_unusable_target_is_refused_and_changes_no_file(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("kept")
     for directory in (tmp_path / "file", tmp_path / "nowhere"):
-        assert refused(directory / "x.tar") == ("backup_folder_missing", f"{directory} is not a directory (267)")
+        assert refused(directory / "x.tar") == ("backup_directory_missing", f"{directory} is not a directory (267)")
     os.mkfifo(tmp_path / "pipe")
-    assert refused(tmp_path / "pipe")[0] == "backup_target_unfit"
+    assert refused(tmp_path / "pipe")[0] == "backup_target_unusable"
     assert sorted(path.name for path in tmp_path.iterdir()) == ["file", "pipe"]
     assert (tmp_path / "file").read_text() == "kept"
 

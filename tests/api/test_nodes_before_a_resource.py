@@ -129,7 +129,7 @@ def test_alert_command_and_backup_directory_that_a_user_can_redirect_get_a_warni
         (("alert", "create", "first", "--command", f"{home}/page", "--user", "root"), True),
         (("alert", "set", "first", "--user", "nobody"), False),
         (("alert", "set", "first", "--user", "root"), True),
-        (("cluster", "set", f"backup_folder={home}/link"), True),
+        (("cluster", "set", f"backup_directory={home}/link"), True),
     ):
         nodes.line.run(*words)
         assert ("path_unsafe" in nodes.line.printed[-1]) == warns, words

@@ -186,9 +186,9 @@ def test_answers_are_as_the_openapi_document_says(label: str, count: int, cluste
         ("/v1/can-run", {"type": "module:\0"}),
         ("/v1/can-run", {"type": f"module:{'x' * 200_000}"}),
         ("/v1/resources", {"name": "\0", "group": "web", "type": "ocf:heartbeat:Dummy"}),
-        ("/v1/alert-receivers", {"name": "chat", "way": "webhook", "target": "https://[::1/"}),
-        ("/v1/alert-receivers", {"name": "chat", "way": "webhook", "target": "https://chat.example:65536/"}),
-        ("/v1/alert-receivers", {"name": "ops", "way": "mail", "target": "a@example", "server": "mail:65536"}),
+        ("/v1/alert-receivers", {"name": "chat", "mode": "webhook", "target": "https://[::1/"}),
+        ("/v1/alert-receivers", {"name": "chat", "mode": "webhook", "target": "https://chat.example:65536/"}),
+        ("/v1/alert-receivers", {"name": "ops", "mode": "mail", "target": "a@example", "server": "mail:65536"}),
     ],
 )
 def test_text_that_linux_does_not_accept_is_a_wrong_request(cluster: Cluster, path: str, body: dict[str, str]) -> None:

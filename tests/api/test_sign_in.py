@@ -250,7 +250,7 @@ async def test_further_session_ends_the_oldest_of_its_person_and_hides_no_other_
     await console.session(name="ann", password=PASSWORD, source="192.0.2.7")
     logged = [fields for _, event, fields in console.world.noted if event == "signed in"]
     assert len(logged) == MAX_LINES_PER_PERIOD + 2
-    assert logged[-1] == {"user": "ann", "source": "192.0.2.7", "role": "administrator", "way": "password"}
+    assert logged[-1] == {"user": "ann", "source": "192.0.2.7", "role": "administrator", "method": "password"}
 
 
 async def test_session_from_a_link_ends_with_its_certificate_or_its_node(console: Console) -> None:

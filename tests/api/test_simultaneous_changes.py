@@ -21,7 +21,7 @@ async def test_two_commands_cannot_give_two_databases_one_directory(tmp_path: Pa
         commands = (make_resource(world, "server", group, type="postgresql") for group in "ab")
         _, second = await asyncio.gather(*commands, return_exceptions=True)
     assert isinstance(second, Refused)
-    assert "data_folder_in_use" in {problem.code for problem in second.problems}
+    assert "data_directory_in_use" in {problem.code for problem in second.problems}
 
 
 @pytest.mark.parametrize(("resources", "accepted"), [({"server": {"type": "postgresql"}}, 1), ({}, 6)])
@@ -34,7 +34,7 @@ async def test_files_that_are_applied_at_once_are_checked_against_each_other(
             *(http.post("/v1/configuration/apply?ignore_agent=true", json={"text": text}) for text in files)
         )
         assert len(rest.world.view.groups) == accepted
-    assert all(one.is_success or "data_folder_in_use" in codes(one) for one in responses)
+    assert all(one.is_success or "data_directory_in_use" in codes(one) for one in responses)
 
 
 async def test_many_changes_at_once_all_succeed(tmp_path: Path) -> None:

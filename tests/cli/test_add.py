@@ -24,7 +24,7 @@ ANSWERS = {
     "health_check": "tcp://10.77.9.100:80",
     "command_line": "/bin/sleep 9",
     "user": "nobody",
-    "copies": "",
+    "instances": "",
     "parameters": "state=/run/dummy",
     "image": "docker.io/library/nginx:1.27",
     "definition": "/etc/web.xml",
@@ -34,7 +34,7 @@ ANSWERS = {
     "file_system": "xfs",
     "replicated": "",
     "minor": "",
-    "folder": "/srv/data/public",
+    "directory": "/srv/data/public",
     "clients": "10.77.9.0/24",
     "password": "nobody guesses this",
     "users": "ann=nobody guesses this",
@@ -95,9 +95,9 @@ def test_service_is_one_change_and_the_command_names_the_next_one(line: CommandL
 def test_second_database_needs_its_own_directory_and_port_and_a_group_is_no_resource(line: CommandLine) -> None:
     line.run("add", "db", "--postgresql", "--no-start")
     refused = line.run("add", "db2", "--postgresql", "--no-start", status=2)
-    assert "data_folder_in_use" in refused
+    assert "data_directory_in_use" in refused
     assert "already uses port 5432" in refused
-    line.run("add", "db2", "--postgresql", "--no-start", "port=5433", "data_folder=/var/lib/postgresql/15/second")
+    line.run("add", "db2", "--postgresql", "--no-start", "port=5433", "data_directory=/var/lib/postgresql/15/second")
     assert "name one of its resources: db/server" in line.run("resource", "show", "db", status=2)
 
 

@@ -23,7 +23,7 @@ def test_command_of_the_assistant_makes_a_routed_address_a_cloud_address_and_a_p
     answers |= {"address": "192.0.2.10", "provider": "aws-route", "route_tables": "rtb-1, rtb-2", "probe_port": "61000"}
     line.run(*shlex.split(equivalent_command(answers))[1:])
     made = resources(line)
-    assert made["address"][1] == {"address": "192.0.2.10", "way": "routed"}
+    assert made["address"][1] == {"address": "192.0.2.10", "mode": "routed"}
     wanted = {"address": "192.0.2.10", "provider": "aws-route", "route_tables": ["rtb-1", "rtb-2"]}
     assert made["cloud"] == ("[address]", wanted, [])
     assert made["probe"] == ("[address] and [server]", {"port": 61000}, [])
@@ -44,16 +44,16 @@ def test_values_without_an_effect_are_refused_together_with_missing_ones(line: C
     assert "route_tables is only for provider=aws-route" in refused
     assert "[property_required at cloud.properties.command_line]" in refused
     line.run(*WEB, "--address", "192.0.2.10", "--mode", "routed")
-    assert "only for way=arp" in line.run("resource", "set", "address", "network@node2=eth1", status=2)
-    line.run("resource", "set", "address", "network=eth1", "way=arp")
+    assert "only for mode=arp" in line.run("resource", "set", "address", "network@node2=eth1", status=2)
+    line.run("resource", "set", "address", "network=eth1", "mode=arp")
 
 
 def test_group_with_copies_takes_only_what_can_be_on_several_nodes(line: CommandLine) -> None:
-    line.run("group", "create", "web", "copies=all")
+    line.run("group", "create", "web", "instances=all")
     new = ("resource", "create", "--group", "web", "--type")
-    assert "copies" in line.run(*new, "ip_address", "address", "address=192.0.2.10", status=2)
+    assert "instances" in line.run(*new, "ip_address", "address", "address=192.0.2.10", status=2)
     cloud = ("cloud", "address=192.0.2.10", "provider=aws-private")
-    assert "copies" in line.run(*new, "cloud_address", *cloud, status=2)
-    line.run(*new, "ip_address", "address", "address=192.0.2.10", "way=routed")
+    assert "instances" in line.run(*new, "cloud_address", *cloud, status=2)
+    line.run(*new, "ip_address", "address", "address=192.0.2.10", "mode=routed")
     line.run(*new, "probe_port", "probe", "port=61000")
-    assert "copies" in line.run("resource", "set", "address", "way=arp", status=2)
+    assert "instances" in line.run("resource", "set", "address", "mode=arp", status=2)

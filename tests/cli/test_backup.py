@@ -33,7 +33,7 @@ def test_backup_holds_every_key_of_the_database_at_one_revision(line: CommandLin
 @pytest.mark.conformance("DB-11")
 def test_backup_command_refuses_an_unusable_target_and_a_damaged_file(line: CommandLine, tmp_path: Path) -> None:
     for target in (f"{tmp_path}/none/b.tar", f"{tmp_path}/none/"):
-        assert "[backup_folder_missing" in line.run("cluster", "backup", "--to", target, status=2)
+        assert "[backup_directory_missing" in line.run("cluster", "backup", "--to", target, status=2)
     assert "give either --to" in line.run("cluster", "backup", status=2)
     assert "[backup_unreadable" in line.run("cluster", "backup", "--check", str(tmp_path / "none"), status=2)
     whole = tmp_path / "b.tar"

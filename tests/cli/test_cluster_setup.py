@@ -103,7 +103,7 @@ def test_set_up_fails_if_a_node_does_not_come_up(line: CommandLine) -> None:
     [
         ("alpha root@n1 n1", "name_given_twice"),
         ("alpha! n1", "name_form"),
-        ("alpha n1 --ssh /bin/false", "validation_machine_silent"),
+        ("alpha n1 --ssh /bin/false", "validation_machine_unreachable"),
         ("alpha n1 --node-name x", "option_without_effect"),
     ],
 )

@@ -42,7 +42,7 @@ group_sets:
 fence_devices:
   pdu: {agent: fence_twin, plugs: {node2: 2}, parameters: {ip: 127.0.0.1}, secrets: [password], level: 2}
 alert_receivers:
-  ops: {way: mail, target: ops@example.org, user: quorate, secrets: [password]}
+  ops: {mode: mail, target: ops@example.org, user: quorate, secrets: [password]}
 """.replace(" or-nothing", "")
 
 
@@ -233,7 +233,7 @@ group_sets:
 fence_devices:
   pdu: {agent: fence_twin, plugs: {node1: 7}, action: reboot}
 alert_receivers:
-  ops: {way: webhook, severity: error, kinds: [incident], secrets: [url]}
+  ops: {mode: webhook, severity: error, kinds: [incident], secrets: [url]}
 """
 
 
@@ -244,7 +244,7 @@ def test_one_file_can_move_change_and_remove_everything_at_once(files: Files) ->
     assert "no differences" in files.line.run("diff", "-f", files.write(EDITED))
     exported = files.line.run("config", "export")
     assert [one for one in ("web", "front", "password", "checkpoints") if f"  {one}:" in exported] == []
-    assert "  ops:\n    way: webhook\n" in exported
+    assert "  ops:\n    mode: webhook\n" in exported
     assert "chat.example" not in exported
     files.apply(EDITED.partition("alert_receivers:")[0])
     assert "nobody is told about problems" in files.line.run("alert", "list")

@@ -79,7 +79,7 @@ def test_copies_are_one_line_until_somebody_asks(proxy: CommandLine) -> None:
         ("group", "availability"),
     ):
         assert "@" not in proxy.run(*listing).replace("root@", "")
-    assert [one["state"] for one in shown(proxy, "proxy")["copies"]["nodes"]] == ["online"] * 3
+    assert [one["state"] for one in shown(proxy, "proxy")["instances"]["nodes"]] == ["online"] * 3
     assert shown(proxy, "proxy@node2")["owner"] == "node2"
     assert "proxy@node2" in proxy.run("node", "show", "node2")
     assert "proxy@node2/server" in proxy.run("resource", "show", "proxy@node2/server")
@@ -88,8 +88,8 @@ def test_copies_are_one_line_until_somebody_asks(proxy: CommandLine) -> None:
 
 def test_exported_file_has_the_copies_and_changes_nothing(proxy: CommandLine, tmp_path: Path) -> None:
     (tmp_path / "file").write_text(text := proxy.run("config", "export"))
-    assert "copies: all" in text
-    assert "needs_copy_of" in text
+    assert "instances: all" in text
+    assert "needs_instance_of" in text
     revision = proxy.world.view.position.revision
     proxy.run("apply", "-f", str(tmp_path / "file"))
     assert proxy.world.view.position.revision == revision
@@ -98,7 +98,7 @@ def test_exported_file_has_the_copies_and_changes_nothing(proxy: CommandLine, tm
 @pytest.mark.parametrize(
     ("kind", "values", "why"),
     [
-        ("ip_address", ("address=10.77.9.101", "prefix_length=24"), "except with way=routed"),
+        ("ip_address", ("address=10.77.9.101", "prefix_length=24"), "except with mode=routed"),
         ("scheduled_job", ("command_line=/bin/true", "user=nobody", "schedule=0 3 * * *"), "on one node only"),
         ("file_system", ("device=/dev/disk/by-id/one", "mount_point=/srv/one"), "except with file_system=nfs"),
     ],
@@ -110,16 +110,16 @@ def test_resource_that_must_exist_once_is_refused(
     assert why in proxy.run("resource", "create", "one", "--group", "proxy", *words, status=2)
     proxy.run("group", "create", "other")
     proxy.run("resource", "create", "one", "--group", "other", *words)
-    assert why in proxy.run("group", "set", "other", "copies=2", status=2)
+    assert why in proxy.run("group", "set", "other", "instances=2", status=2)
 
 
 def test_needed_group_must_exist_and_keep_its_copies(proxy: CommandLine) -> None:
-    assert "no such group" in proxy.run("group", "set", "proxy-address", "needs_copy_of=proxi", status=2)
-    assert "would run only once" in proxy.run("group", "set", "proxy", "copies=1", status=2)
-    assert "circle" in proxy.run("group", "set", "proxy", "needs_copy_of=proxy", status=2)
+    assert "no such group" in proxy.run("group", "set", "proxy-address", "needs_instance_of=proxi", status=2)
+    assert "would run only once" in proxy.run("group", "set", "proxy", "instances=1", status=2)
+    assert "circle" in proxy.run("group", "set", "proxy", "needs_instance_of=proxy", status=2)
     assert "--force" in proxy.run("group", "stop", "proxy", status=2)
     proxy.run("config", "rename", "group", "proxy", "balancer")
-    assert shown(proxy, "proxy-address")["properties"]["needs_copy_of"] == ["balancer"]
+    assert shown(proxy, "proxy-address")["properties"]["needs_instance_of"] == ["balancer"]
     assert "cannot be cloned" in proxy.run("add", "db", "--postgresql", "--instances", "2", status=2)
 
 
@@ -146,7 +146,7 @@ def test_failed_copy_moves_the_address_and_is_named_everywhere(proxy: CommandLin
     settle(proxy)
     assert shown(proxy, "proxy-address")["owner"] != owner
     (warning,) = (
-        one for one in json.loads(proxy.run("status", "--json"))["problems"] if one["code"] == "copies_missing"
+        one for one in json.loads(proxy.run("status", "--json"))["problems"] if one["code"] == "instances_missing"
     )
     assert "2 of 3 nodes" in warning["what"]
     assert "exit status 1" in proxy.run("explain", "group", "proxy")
@@ -172,14 +172,14 @@ def test_drain_waits_for_the_copy_and_never_stops_the_last_one(proxy: CommandLin
         assert wait.until_node_drained(node)(view) == ("failed" if node == 3 else "pending")
         settle(proxy)
     assert [wait.until_node_drained(node)(view) for node in (1, 2, 3)] == ["done", "done", "failed"]
-    assert shown(proxy, "proxy")["copies"]["place"] == "1 of 3 nodes"
+    assert shown(proxy, "proxy")["instances"]["place"] == "1 of 3 nodes"
 
 
 def test_group_is_deleted_with_all_traces_of_its_copies_also_if_a_node_is_down(proxy: CommandLine) -> None:
     view = proxy.world.view
     proxy.run("group", "stop", "proxy", "--force")
     proxy.do(proxy.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a"))))
-    proxy.run("group", "set", "proxy-address", "needs_copy_of=")
+    proxy.run("group", "set", "proxy-address", "needs_instance_of=")
     assert wait.until_group_offline(proxy.world.group_id("proxy"))(view) == "pending"
     settle(proxy)
     proxy.run("group", "delete", "--stop", "proxy", "--yes")
@@ -225,7 +225,7 @@ def test_needed_copies_are_not_stopped_by_the_way(proxy: CommandLine) -> None:
 def test_lower_number_of_copies_keeps_the_one_with_the_address(proxy: CommandLine) -> None:
     proxy.run("group", "move", "proxy-address", "--to", "node3")
     settle(proxy)
-    proxy.run("group", "set", "proxy", "copies=2")
+    proxy.run("group", "set", "proxy", "instances=2")
     settle(proxy)
     assert healthy_instance_nodes(proxy.world.view, proxy.world.group_id("proxy")) == [1, 3]
     proxy.run("group", "set", "proxy", "needs_labels=gpu")

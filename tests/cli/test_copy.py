@@ -71,7 +71,7 @@ def test_show_copy_shows_the_last_known_state_of_the_cluster_and_its_time(tmp_pa
 
 
 def test_show_copy_fails_if_the_copy_is_missing_or_damaged(tmp_path: Path) -> None:
-    assert "[copy_missing" in run(tmp_path, status=2)
+    assert "[snapshot_missing" in run(tmp_path, status=2)
     path = write(tmp_path)
     data = bytearray(path.read_bytes())
     data[data.index(b"alpha")] ^= 1

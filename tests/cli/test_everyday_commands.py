@@ -19,7 +19,7 @@ def test_remove_asks_first_and_names_the_data_that_stay(line: CommandLine) -> No
     line.run("add", "db", "--postgresql", "--address", "10.77.9.100/24", "--no-start")
     assert "--yes" in line.run("remove", "db", status=2)
     line.run("remove", "db", "--dry-run")
-    assert "/var/lib/postgresql/quorate (data_folder of server)" in line.printed[-1]
+    assert "/var/lib/postgresql/quorate (data_directory of server)" in line.printed[-1]
     assert groups(line) == ["db"]
     assert line.run("remove", "db", "--yes") == "db: removed; its data stay\n"
     assert "data_kept" in line.printed[-1]

@@ -43,7 +43,7 @@ def test_each_node_gets_its_own_value_also_after_a_new_name(line: CommandLine) -
 
 def test_wrong_node_values_are_refused_together(line: CommandLine) -> None:
     create(line)
-    wrong = ("network@node9=a", "netwrk@node1=a", "address@node1=192.0.2.9", "probe_limit_ms@node3=1h", "network@=a")
+    wrong = ("network@node9=a", "netwrk@node1=a", "address@node1=192.0.2.9", "probe_timeout_ms@node3=1h", "network@=a")
     refused = line.run("resource", "set", "front", *wrong, status=2)
     assert all(f"at properties.{one.partition('=')[0]}]" in refused for one in wrong), refused
     assert "given twice" in line.run("resource", "set", "front", "network@2=a", "network@node2=b", status=2)
@@ -61,9 +61,9 @@ def test_node_values_are_in_history_files_and_backups(line: CommandLine, tmp_pat
     file.write_text(line.run("config", "export"))
     line.run("cluster", "backup", "--to", archive)
     line.run("diff", "-f", str(file))
-    line.run("resource", "set", "front", "network@node2=", "probe_limit_ms@node3=1s")
-    assert shown(line) == {**GENERAL, "probe_limit_ms@node3": 1000}
-    assert "probe_limit_ms@node3  1 s" in line.run("resource", "show", "front")
+    line.run("resource", "set", "front", "network@node2=", "probe_timeout_ms@node3=1s")
+    assert shown(line) == {**GENERAL, "probe_timeout_ms@node3": 1000}
+    assert "probe_timeout_ms@node3  1 s" in line.run("resource", "show", "front")
     assert "network@node2" in line.run("diff", "-f", str(file), status=7)
     newest = json.loads(line.run("history", "list", "--json"))["changes"][0]
     line.run("history", "revert", newest["id"])

@@ -202,9 +202,9 @@ def test_two_databases_cannot_have_the_same_data_directory(fakes: CommandLine) -
     create = ("resource", "create", "db", "--type", "postgresql", "--group")
     fakes.run(*create, "web")
     assert "resource web/db already keeps its data in /var/lib/" in fakes.run(*create, "wiki", status=2)
-    fakes.run(*create, "wiki", "data_folder=/srv/wiki", "port=5433")
+    fakes.run(*create, "wiki", "data_directory=/srv/wiki", "port=5433")
     untried = "--ignore-agent"  # the other nodes of this cluster cannot try the values
-    assert "data_folder_in_use" in fakes.run("resource", "set", "wiki/db", "data_folder=", untried, status=2)
+    assert "data_directory_in_use" in fakes.run("resource", "set", "wiki/db", "data_directory=", untried, status=2)
 
 
 def test_list_goes_on_after_a_resource_with_its_group(fakes: CommandLine) -> None:

@@ -95,6 +95,6 @@ def test_command_on_a_node_without_a_service_says_what_to_do(file_paths: FilePat
         with socket.socket(socket.AF_UNIX) as previous:
             previous.bind(str(file_paths.daemon_socket))
     told = CliRunner().invoke(main, ["group", "list"], env={"QUORATE_ROOT": str(file_paths.root)})
-    assert (told.exit_code, "[service_not_answering" in told.stderr) == (4, True), told.stderr
+    assert (told.exit_code, "[daemon_not_responding" in told.stderr) == (4, True), told.stderr
     assert "on another node" in told.stderr
     assert "systemctl start quorate" in told.stderr

@@ -24,7 +24,7 @@ groups:
     state: online
     failover_period_h: 1d
     resources:
-      address: {type: ip_address, properties: {address: 127.0.1.50/24, probe_limit_ms: 1s}}
+      address: {type: ip_address, properties: {address: 127.0.1.50/24, probe_timeout_ms: 1s}}
       site:
         type: generic_application
         properties: {command_line: /bin/sleep 9, user: root}
@@ -80,11 +80,11 @@ def test_show_has_only_changed_properties_with_their_units(line: CommandLine) ->
     line.run("group", "create", "web", "failover_period_h=2d")
     line.run("group", "depends-on", "web", "db")
     line.run(*ADDRESS, "address=127.0.1.50/24", "restart_period_ms=1h", "retry_period_on_failure_ms=never")
-    line.run("resource", "set", "address", "address=127.0.1.51/25", "probe_limit_ms=1.5s")
+    line.run("resource", "set", "address", "address=127.0.1.51/25", "probe_timeout_ms=1.5s")
     assert properties(line.run("resource", "show", "address")) == {
         "address": "127.0.1.51",
         "prefix_length": "25 bits",
-        "probe_limit_ms": "1500 ms",
+        "probe_timeout_ms": "1500 ms",
         "restart_period_ms": "1 h",
         "retry_period_on_failure_ms": "never",
     }

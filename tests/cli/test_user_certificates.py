@@ -50,7 +50,7 @@ def test_refused_certificate_leaves_no_directory_and_an_existing_directory_gets_
     )
     assert not (tmp_path / "alpha-ann").exists()
     (tmp_path / "alpha-ann").mkdir()
-    assert "folder_unusable" in line.run("user", "certificate", "ann", "--role", "viewer", status=2)
+    assert "directory_unusable" in line.run("user", "certificate", "ann", "--role", "viewer", status=2)
     assert list((tmp_path / "alpha-ann").iterdir()) == []
     assert json.loads(line.run("user", "list", "--json"))["users"] == []
 

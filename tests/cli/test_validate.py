@@ -74,7 +74,7 @@ def test_machine_that_wants_to_join_must_see_the_same_shared_directory_as_the_no
     with command_line(tmp_path) as line:
         text = line.run("validate", "--join", "ann@n4", *words, status=1)
     assert "n4 does not see the files that another machine creates in local" in text
-    assert text.count("validation_folder_not_shared") == 1
+    assert text.count("validation_directory_not_shared") == 1
     assert not [*tmp_path.glob("**/.quorate-validation-*")]
 
 

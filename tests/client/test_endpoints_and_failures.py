@@ -53,7 +53,7 @@ def test_expired_certificate_is_named_as_the_reason_why_no_node_answers() -> Non
         save_context(replace(profile("alpha", "https://10.0.0.1:7400"), certificate=signed.decode()))
         return no_connection_problem("the connection was closed", find_endpoints()).code
 
-    assert (code(-60), code(3600)) == ("profile_not_valid_now", "no_connection")
+    assert (code(-60), code(3600)) == ("context_not_valid_now", "no_connection")
 
 
 def words(given: str = "") -> list[str]:

@@ -18,7 +18,7 @@ from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.history.change_id import change_id_time_s, create_change_id
 
 NOW_S = 1_800_000_000.0
-SCHEDULE = ClusterSpec(name="a", id="x", backup_interval_min=60, backup_folder="/srv")
+SCHEDULE = ClusterSpec(name="a", id="x", backup_interval_min=60, backup_directory="/srv")
 
 
 def entry(revision: int, age_s: float) -> HistoryRef:
@@ -78,7 +78,7 @@ def test_backup_is_due_after_its_interval_or_sooner_after_a_failure(age_s: float
 
 
 def test_failed_and_overdue_backups_are_reported_as_problems() -> None:
-    assert [p.code for p in schedule_problems(replace(SCHEDULE, backup_folder=""))] == ["backup_without_folder"]
+    assert [p.code for p in schedule_problems(replace(SCHEDULE, backup_directory=""))] == ["backup_without_directory"]
     assert schedule_problems(SCHEDULE) == []
     good = BackupStatus(tried_at_s=NOW_S, at_s=NOW_S, at="then", path="/srv/x")
     assert backup_status_problems(SCHEDULE, good, NOW_S) == []

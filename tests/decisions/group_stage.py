@@ -120,7 +120,7 @@ class GroupStage(Stage):
         members = named.group(1).split(",") if named else [f"{name}-r"]
         for before, member in zip(["", *members], members, strict=False):
             spec = ResourceSpec(id=member, name=member, type="t", group=name, depends_on=((before,),) if before else ())
-            spec = replace(spec, can_be_cloned=True) if "copies" in fields else spec
+            spec = replace(spec, can_be_cloned=True) if "instances" in fields else spec
             self.cluster.put(keys.SPEC_RESOURCE + member, spec)
         self.settle()
         if not re.search(r"\boffline\b", rest):

@@ -28,7 +28,7 @@ from quorate.sdk.facilities import CannotStart, Program
 
 PAGE = Path(__file__).parents[2] / "docs/reference/paths.md"
 FREE_TEXTS = {
-    *("access", "description", "former_system_id", "health_check_user", "image", "listen_addresses", "migrate_to"),
+    *("access", "description", "previous_system_id", "health_check_user", "image", "listen_addresses", "migrate_to"),
     *("network", "preferred_owners", "schedule", "site", "time_zone", "user"),
     *("asynchronous_nodes", "never_primary_nodes", "ident", "backup_schedule", "full_backup_schedule"),
     *("endpoint", "metadata_url", "verify_schedule"),
@@ -122,13 +122,13 @@ def test_file_is_safe_only_if_root_alone_can_change_it_and_every_directory_above
         ),
         (
             "generic_application",
-            {"command_line": "python3 -m main", "user": "root", "working_folder": "HOME"},
-            ["working_folder"],
+            {"command_line": "python3 -m main", "user": "root", "working_directory": "HOME"},
+            ["working_directory"],
         ),
         (
             "generic_application",
-            {"command_line": "sh run", "user": "root", "working_folder": "HOME/bin"},
-            ["command_line", "working_folder"],
+            {"command_line": "sh run", "user": "root", "working_directory": "HOME/bin"},
+            ["command_line", "working_directory"],
         ),
         ("scheduled_job", {"command_line": "HOME/bin/run", "user": "root", "schedule": "* * * * *"}, ["command_line"]),
         ("generic_script", {"script": "HOME/bin/run", "user": "root"}, ["script"]),
@@ -150,7 +150,7 @@ def test_change_warns_about_the_paths_that_root_would_use(
     manifest = find_manifest(kind)
     values = resolve_properties(manifest, {name: placed(value) for name, value in given.items()})
     assert [check.property for check in path_checks(manifest.properties, values) if not check.passed] == unsafe
-    apply_warns = bool(set(unsafe) - {"mount_point", "working_folder"})
+    apply_warns = bool(set(unsafe) - {"mount_point", "working_directory"})
     assert (InstalledTypes().violation(kind, "name", values) is not None) == apply_warns
 
 

@@ -146,9 +146,9 @@ CASES: Final = {
     "network_name": Case(
         properties={"name": "a.test", "address": "192.0.2.7", "server": "127.0.0.1", "key_name": "k", "key": "a2V5"}
     ),
-    "nfs_share": Case(properties={"folder": "/run/disk/files", "clients": ["127.0.0.0/8"]}, preparation=MOUNTED_DISK),
+    "nfs_share": Case(properties={"directory": "/run/disk/files", "clients": ["127.0.0.0/8"]}, preparation=MOUNTED_DISK),
     "samba_share": Case(
-        properties={"folder": "/run/disk/files", "share_name": "files", "guests": True}, preparation=MOUNTED_DISK
+        properties={"directory": "/run/disk/files", "share_name": "files", "guests": True}, preparation=MOUNTED_DISK
     ),
     "scheduled_job": Case(properties={"schedule": "0 0 29 2 *", "command_line": "/bin/true", "user": "nobody"}),
     "virtual_machine": Case(
@@ -156,11 +156,11 @@ CASES: Final = {
         preparation=f"{GUEST}\nset -- 1 ''\n{LIBVIRT}",
     ),
     "postgresql": Case(
-        properties={"access": "host all all all trust", "data_folder": "/var/lib/quorate/database/data"},
+        properties={"access": "host all all all trust", "data_directory": "/var/lib/quorate/database/data"},
         clients=POSTGRESQL_CLIENTS,
     ),
     "redis": Case(
-        properties={"password": PASSWORD, "data_folder": f"{REDIS_DIRECTORY}/data"},
+        properties={"password": PASSWORD, "data_directory": f"{REDIS_DIRECTORY}/data"},
         preparation=DIRECTORY_FOR_REDIS,
         clients=_redis_clients(f"env REDISCLI_AUTH={PASSWORD} {REDIS}"),
     ),

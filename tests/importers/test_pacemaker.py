@@ -64,7 +64,7 @@ groups:
       db:
         type: postgresql
         standbys: 1
-        properties: {data_folder: /srv/db, take_over: true}
+        properties: {data_directory: /srv/db, take_over: true}
         pending_timeout_ms: 60000
       ip:
         type: ip_address
@@ -90,7 +90,7 @@ fence_devices:
   pdu-level-1: {agent: fence_apc, plugs: {n2: 2, n3: 3}, parameters: {ip: 192.0.2.200}, secrets: [password],
     delay_ms: 5000}
 alert_receivers:
-  tell: {way: command, target: /usr/bin/tell, user: hacluster}
+  tell: {mode: command, target: /usr/bin/tell, user: hacluster}
 """
 THREE = primitive("a") + primitive("b") + primitive("c")
 DATABASE = clone("ms", primitive("state", "ocf:heartbeat:Stateful"))

@@ -36,10 +36,10 @@ def with_disks(text: str) -> str:
     return text
 
 
-@pytest.mark.parametrize(("meta", "copies"), [("", "all"), ("clone-max=3", "all"), ("clone-max=2 interleave=true", 2)])
+@pytest.mark.parametrize(("meta", "instances"), [("", "all"), ("clone-max=3", "all"), ("clone-max=2 interleave=true", 2)])
 def test_clone_of_a_group_becomes_a_group_with_copies(meta: str, copies: object) -> None:
     result = from_pacemaker(cib(clone("c", f'<group id="g">{primitive("a")}{primitive("b")}</group>', meta)))
-    assert (result.configuration.groups["c"].settings, result.codes) == ({"copies": copies}, set())
+    assert (result.configuration.groups["c"].settings, result.codes) == ({"instances": copies}, set())
     assert result.resources["b"].depends_on == "[a]"
 
 
@@ -62,7 +62,7 @@ def test_only_constraints_about_the_local_copy_become_needs_copy_of(
     result = from_pacemaker(
         cib(primitive("a") + PROXY + clone("local", primitive("l"), "interleave=true"), constraints)
     )
-    found = {name: one.settings.get("needs_copy_of") for name, one in result.configuration.groups.items()}
+    found = {name: one.settings.get("needs_instance_of") for name, one in result.configuration.groups.items()}
     assert ({name: one for name, one in found.items() if one}, result.codes) == (needs, codes)
 
 
@@ -115,8 +115,8 @@ def test_cluster_accepts_copies_checks_and_the_addresses_of_clouds(tmp_path: Pat
     assert result.codes == {"ping", "routed"}
     assert {name: one.properties for name, one in result.resources.items() if name != "p"} == {
         "vip": {"provider": "aws-route", "address": "192.0.2.8", "route_tables": ["rtb-1", "rtb-2"]},
-        "vip-address": {"address": "192.0.2.8", "way": "routed"},
-        "a": {"address": "192.0.2.9", "way": "routed"},
+        "vip-address": {"address": "192.0.2.8", "mode": "routed"},
+        "a": {"address": "192.0.2.9", "mode": "routed"},
         "lb": {"port": 61000},
     }
     (tmp_path / "imported.yaml").write_text(result.imported.text)

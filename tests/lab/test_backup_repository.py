@@ -25,7 +25,7 @@ RESTORE = ("postgresql", "restore", "--yes", "--timeout", "2min")
 
 
 def create(scenario: Scenario, group: str, *properties: str) -> None:
-    common = (SHARED, "access=host all all all trust", f"program_folder={programs_of('15')}")
+    common = (SHARED, "access=host all all all trust", f"bin_directory={programs_of('15')}")
     scenario.cli(1, "group", "create", group, "--preferred", "node1")
     scenario.cli(1, "resource", "create", "server", "--group", group, "--type", "postgresql", *common, *properties)
     scenario.cli(1, "group", "start", group, *WAIT)
@@ -40,7 +40,7 @@ def scenario() -> Iterator[Scenario]:
     with namespaced("d-writer", 3) as made:
         for node in NODES:
             shell(made, node, f"install -d -o postgres {PARENT} {SHARED_MOUNT_POINT}/backups")
-        create(made, "db", f"data_folder={DATA}")
+        create(made, "db", f"data_directory={DATA}")
         sql(made, owner(made), "CREATE TABLE written AS SELECT 1 AS number")
         check_rows(made, "1", backups=1)
         yield made
@@ -48,7 +48,7 @@ def scenario() -> Iterator[Scenario]:
 
 def test_restore_on_a_standby_after_a_rehearsal_has_all_rows_of_production(scenario: Scenario) -> None:
     print(run_long(scenario.lab, "postgresql", "verify", "db"))
-    create(scenario, "trial", f"data_folder={PARENT}/trial", "port=5433")
+    create(scenario, "trial", f"data_directory={PARENT}/trial", "port=5433")
     print(run_long(scenario.lab, *RESTORE, "trial"))
     spoil = "psql -h 127.0.0.1 -p 5433 -U postgres -c 'UPDATE written SET number = 666' -c 'SELECT pg_switch_wal()'"
     assert "UPDATE 1" in shell(scenario, "node1", spoil)
@@ -95,10 +95,10 @@ def test_rehearsal_leaves_a_new_tablespace_of_production_alone() -> None:
                 for one in json.loads(made.cli(1, "postgresql", "backup", "--list", "db", "--json"))["backups"]
             ]
 
-        create(made, "db", f"data_folder={DATA}")
+        create(made, "db", f"data_directory={DATA}")
         made.wait_until("a backup", lambda: bool(backups()), 120)
         assert sql(made, "node1", f"CREATE TABLESPACE space LOCATION '{PARENT}/space'") == ""
-        create(made, "trial", f"data_folder={PARENT}/trial", "port=5433")
+        create(made, "trial", f"data_directory={PARENT}/trial", "port=5433")
         with pytest.raises(LabError, match=r"lacks\s+the\s+tablespace"):
             made.cli(1, *RESTORE, "trial", "--backup", backups()[0])
         made.wait_until("the primary backs up the tablespace by itself", lambda: len(backups()) == 2, 180)

@@ -23,7 +23,7 @@ def test_stopped_copy_is_replaced_and_a_group_with_copies_can_run_once_again(thr
         first = running()[0]
         cli(1, "group", "stop", f"twins@{first}", "--wait")
         until("the other nodes have the instances", lambda: running() == three_machines.others(first))
-        cli(1, "group", "set", "twins", "copies=1")
+        cli(1, "group", "set", "twins", "instances=1")
         until(
             "the group has an owner",
             lambda: [three_machines.read_json("node1", "group", "show", "twins")["owner"]] == running(),

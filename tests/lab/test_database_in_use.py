@@ -82,7 +82,7 @@ def test_database_in_use_loses_no_commit_and_neither_does_its_archive(scenario: 
         shell(scenario, machine.name, f"install -d -o postgres {DISK} {DISK}/space {SHARED_MOUNT_POINT}/backups")
         sync_disk(lab, machine.name)
     properties = (
-        *("access=host all all all trust", f"data_folder={DISK}/data", f"program_folder={programs_of(version)}"),
+        *("access=host all all all trust", f"data_directory={DISK}/data", f"bin_directory={programs_of(version)}"),
         *(
             f"backup_options=repo1-path={SHARED_MOUNT_POINT}/backups,compress-type=lz4",
             f"settings={','.join(SETTINGS)}",

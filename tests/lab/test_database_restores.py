@@ -27,7 +27,7 @@ def scenario() -> Iterator[Scenario]:
         for node in NODES:
             shell(made, node, f"install -d -o postgres {PARENT} {SHARED_MOUNT_POINT}/backups")
         properties = (
-            *("access=host all all all trust", f"data_folder={DATA}", f"program_folder={programs_of('15')}"),
+            *("access=host all all all trust", f"data_directory={DATA}", f"bin_directory={programs_of('15')}"),
             *(f"backup_options=repo1-path={SHARED_MOUNT_POINT}/backups,compress-type=lz4", "backup_schedule="),
         )
         made.cli(1, "group", "create", "db", "--preferred", "node1")
@@ -103,7 +103,7 @@ def test_major_upgrade_of_the_manual_works_and_so_does_the_way_back(scenario: Sc
     shell(scenario, node, upgrade)
     for programs, version in ((new, "17"), (old, "15")):
         newest = f"ls -d {DATA}.new || ls -vd {DATA}.replaced-* | tail -n 1"
-        scenario.cli(1, "resource", "set", "db/server", f"program_folder={programs}")
+        scenario.cli(1, "resource", "set", "db/server", f"bin_directory={programs}")
         scenario.cli(1, "replica", "adopt", "db", "--node", node, "--directory", shell(scenario, node, newest), "--yes")
         scenario.cli(1, "group", "start", "db", *WAIT)
         check_rows(scenario, rows)

@@ -271,7 +271,7 @@ def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept
         told = until_told(cluster, "store_member_ahead")
         assert "its disk has changes that the cluster database does not have" in told
         cluster.scenario.cli("node1", "group", "set", GROUP_NAME, "description=after")  # the database accepts changes
-        until_told(cluster, "database_went_back", "node1")  # every node knows it, so it becomes an alert
+        until_told(cluster, "store_went_back", "node1")  # every node knows it, so it becomes an alert
         (kept,) = state(cluster, "node2").glob("copy-r*.tar")
         preview = ("cluster", "restore", f"/var/lib/quorate/{kept.name}", "--dry-run", "--force")
         assert GROUP_NAME in cluster.scenario.cli("node2", *preview), "what only node2 knew can be seen"

@@ -47,7 +47,7 @@ def assignment(lab: Lab, node: int) -> int:
 def until_whole(lab: Lab, node: int) -> None:
     def is_whole() -> bool:
         done = quorate(lab, node, "group", "show", "proxy", "--json")
-        return done.returncode == 0 and json.loads(done.stdout)["copies"]["working"] == 3
+        return done.returncode == 0 and json.loads(done.stdout)["instances"]["working"] == 3
 
     until("HAProxy works on all nodes", is_whole, TIMEOUT_S)
 
@@ -109,7 +109,7 @@ def test_broken_configuration_on_the_owner_moves_the_address_once(lab: Lab) -> N
     move = Move(lab)
     output(lab, move.owner, f"echo nonsense >>{FILE}; systemctl kill -s KILL haproxy")
     move.has_happened()
-    assert "copies_missing" in quorate(lab, 1, "status", "--json").stdout
+    assert "instances_missing" in quorate(lab, 1, "status", "--json").stdout
     output(lab, move.owner, f"cp {FILE}.good {FILE}")
     quorate_output(lab, 1, "group", "start", f"proxy@node{move.owner}", "--wait")
     move.was_the_only_one()

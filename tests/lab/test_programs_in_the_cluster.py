@@ -139,7 +139,7 @@ def test_interrupted_run_of_a_job_is_repeated_on_the_next_owner_and_both_runs_ar
     cli = cluster.scenario.cli
     cli(1, "group", "create", "jobs")
     words = ["schedule=* * * * * *", "command_line=/bin/sleep 600", "user=root", "after_failure=repeat"]
-    settings = [word for given in (*words, "finish_limit_ms=0") for word in ("--set", given)]
+    settings = [word for given in (*words, "finish_timeout_ms=0") for word in ("--set", given)]
     cli(1, "resource", "create", "nightly", "--group", "jobs", "--type", "Scheduled Job", *settings)
     cli(1, "group", "start", "jobs", "--wait")
 

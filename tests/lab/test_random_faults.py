@@ -324,12 +324,12 @@ def commands() -> Iterator[str]:
             device = disk_path("disk")
             yield f"{create} disk-files --type 'File System' --set device={device} --set mount_point=/srv/disk"
             needs += " and [disk-files]"
-        programs = f"--set program_folder={programs_of(VERSION)}" if name == "replicas" else ""
+        programs = f"--set bin_directory={programs_of(VERSION)}" if name == "replicas" else ""
         if group.service:
             yield f"{create} {name}-service {group.service} {programs} --depends-on '{needs}'"
         else:
             yield "add proxy --unit haproxy --instances all"
-            yield f"group set {name} needs_copy_of=proxy"
+            yield f"group set {name} needs_instance_of=proxy"
         yield f"group start {name} --wait"
 
 

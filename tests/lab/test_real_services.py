@@ -308,7 +308,7 @@ def test_agent_writes_a_true_pid_file_and_a_check_sees_the_machine(lab: Lab) -> 
 
 @variant
 def test_pg_ctl_finds_the_server_of_the_type_postgresql(lab: Lab) -> None:
-    values = "--set data_folder=/var/lib/postgresql/own --set port=5440"
+    values = "--set data_directory=/var/lib/postgresql/own --set port=5440"
     with group(lab, f"db --type postgresql {values} --possible-owner node3"):
         status = shell(
             lab, 3, "runuser -u postgres -- /usr/lib/postgresql/*/bin/pg_ctl status -D /var/lib/postgresql/own"

@@ -37,7 +37,7 @@ COMMANDS = ClientCommands(
     write=f'{PSQL} "CREATE TABLE IF NOT EXISTS written (number int PRIMARY KEY); INSERT INTO written VALUES ($NUMBER)"',
     read=f'{PSQL} "SELECT number FROM written"',
 )
-OPTIONS = ("--set", "access=host all all all trust", "--set", f"data_folder={DISK}/data")
+OPTIONS = ("--set", "access=host all all all trust", "--set", f"data_directory={DISK}/data")
 """The options with which the resource is created."""
 
 
@@ -429,7 +429,7 @@ def test_group_leaves_a_disk_that_hangs(tmp_path: Path) -> None:
         end.callback(subprocess.run, ("losetup", "--detach", device), check=True)
         scenario = end.enter_context(namespaced("d-hangs", 3))
         shell_on(scenario, 1, f"mkdir -p {DISK} && mount {device} {DISK}")
-        options = ("access=host all all all trust", f"data_folder={DISK}/data", "disk_timeout_ms=12s")
+        options = ("access=host all all all trust", f"data_directory={DISK}/data", "disk_timeout_ms=12s")
         scenario.cli(1, "add", "db", "--postgresql", "--address", f"{ADDRESS}/24", "--preferred", "node1", *options)
         trial = FaultInjector(scenario, "db", random.Random(1))
         trial.wait_for_replicas()

@@ -98,7 +98,7 @@ def test_node_whose_files_were_replaced_by_old_ones_gets_the_current_data(lab: L
 
 @pytest.mark.soak
 def test_scheduled_backup_is_made_and_a_stopped_node_can_show_its_last_data(lab: Lab, tmp_path: Path) -> None:
-    quorate_output(lab, 1, "cluster", "set", "backup_interval_min=1", f"backup_folder={tmp_path}", "backup_keep=3")
+    quorate_output(lab, 1, "cluster", "set", "backup_interval_min=1", f"backup_directory={tmp_path}", "backup_keep=3")
     until("a backup is made", lambda: bool(list(tmp_path.glob("quorate-scheduled-*.tar"))), TIMEOUT_S)
     (made,) = tmp_path.glob("quorate-scheduled-*.tar")
     assert "complete and undamaged" in quorate_output(lab, 1, "cluster", "backup", "--check", str(made))

@@ -128,7 +128,7 @@ def test_late_request_of_the_previous_owner_is_corrected_and_errors_of_aws_stop_
     options = f"--cloud aws-route --route-tables {','.join(cloud()['tables'])} --no-start"
     cluster.add("web", f"{cloud_program.ADDRESS} 8001", f"--address {cloud_program.ADDRESS} {options}")
     keys = "environment=AWS_ACCESS_KEY_ID=a,AWS_SECRET_ACCESS_KEY=b"
-    cluster.quorate(f"resource set web/cloud endpoint=http://{api} metadata_url=http://{api} call_limit_ms=2min {keys}")
+    cluster.quorate(f"resource set web/cloud endpoint=http://{api} metadata_url=http://{api} call_timeout_ms=2min {keys}")
     cluster.quorate("group start web")
     cluster.until_answered_by(place, "node1")
 
@@ -198,11 +198,11 @@ def test_router_follows_the_address_after_a_move_a_cut_and_a_power_loss(cluster:
 def test_anycast_address_is_on_every_node_whose_service_runs(cluster: Routed) -> None:
     address = "192.0.2.14"
     cluster.start_birds("client", *NODES)
-    cluster.quorate("group create web copies=all")
+    cluster.quorate("group create web instances=all")
     program = f"command_line={' '.join(WEB_SERVER_ARGV)} 0.0.0.0 8001"
     cluster.quorate("resource create server --group web --type generic_application user=root restart_action=0", program)
     cluster.quorate(
-        f"resource create address --group web --type ip_address --depends-on server way=routed address={address}"
+        f"resource create address --group web --type ip_address --depends-on server mode=routed address={address}"
     )
     cluster.quorate("resource create probe --group web --type probe_port --depends-on server port=61000")
     cluster.quorate("group start web --wait")
@@ -236,12 +236,12 @@ def test_router_sends_nothing_to_a_copy_that_fails_its_health_check_or_a_check_o
     for node in NODES:
         cluster.execute(node, "sh", "-c", "mkdir /run/web && touch /run/web/health /run/uplink")
     cluster.quorate("node check create uplink --user nobody", "command:/usr/bin/test -e /run/uplink")
-    cluster.quorate("group create web copies=all needs_checks=uplink")
+    cluster.quorate("group create web instances=all needs_checks=uplink")
     program = f"command_line={sys.executable} -m http.server --directory /run/web 8001"
     server = "resource create server --group web --type generic_application user=root"
     cluster.quorate(f"{server} --health-check http://127.0.0.1:8001/health", program)
     cluster.quorate(
-        f"resource create address --group web --type ip_address --depends-on server way=routed address={address}"
+        f"resource create address --group web --type ip_address --depends-on server mode=routed address={address}"
     )
     cluster.quorate("group start web --wait")
     cluster.until_routed_to(address, *NODES)

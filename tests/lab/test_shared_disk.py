@@ -61,7 +61,7 @@ def disk() -> Iterator[SharedDisks]:
         quorate_output(lab, 1, "resource", "create", "writer", "--group", "files", *words)
         quorate_output(lab, 1, "group", "start", "files", "--wait")
         run(made, 1, "mkdir", "--mode=777", SHARE)
-        share = ("--type", "NFS Share", "--set", f"folder={SHARE}", "--set", "clients=10.77.9.0/24")
+        share = ("--type", "NFS Share", "--set", f"directory={SHARE}", "--set", "clients=10.77.9.0/24")
         quorate_output(lab, 1, "resource", "create", "share", "--group", "files", *share, "--depends-on", "[data]")
         address = ("--type", "IP Address", "--set", f"address={ADDRESS}", "--set", "prefix_length=24")
         quorate_output(lab, 1, "resource", "create", "address", "--group", "files", *address, "--depends-on", "[share]")

@@ -46,7 +46,7 @@ def states(cluster: Cluster, node: str) -> dict[str, str]:
 def test_silence_of_all_networks_restarts_only_the_group_that_forbids_a_suspension(cluster: Cluster) -> None:
     with (
         open_connection(cluster, PREFERRED_NODE) as send,
-        program_group(cluster, "strict", PREFERRED_NODE, "/bin/sleep 86390", "suspend_limit_s=0"),
+        program_group(cluster, "strict", PREFERRED_NODE, "/bin/sleep 86390", "suspend_timeout_s=0"),
         under_watch(cluster),
     ):
         kept, strict, known = server(cluster), processes(cluster, PREFERRED_NODE, "86390"), incidents(cluster)
@@ -78,7 +78,7 @@ def test_silence_of_all_networks_restarts_only_the_group_that_forbids_a_suspensi
 
 @pytest.mark.soak
 def test_node_kills_a_frozen_group_at_its_limit_and_everything_that_somebody_thaws(cluster: Cluster) -> None:
-    with program_group(cluster, "brief", PREFERRED_NODE, "/bin/sleep 86391", "suspend_limit_s=2"), under_watch(cluster):
+    with program_group(cluster, "brief", PREFERRED_NODE, "/bin/sleep 86391", "suspend_timeout_s=2"), under_watch(cluster):
         kept = server(cluster)
         cluster.lab.partition_all()
         until("brief is killed", lambda: not processes(cluster, PREFERRED_NODE, "86391"))

@@ -150,7 +150,7 @@ def test_last_voter_gets_a_majority_after_the_named_nodes_were_started(cluster: 
         for node in ("node1", "node2"):
             cluster.lab.power_on(node, CLI_ARGV)
 
-    assert "node1, node2" in solve(cluster, "database_silent_and_lease_over", start, asked="node3")
+    assert "node1, node2" in solve(cluster, "store_unresponsive_and_lease_expired", start, asked="node3")
 
 
 def test_quarantine_ends_with_the_proposed_command(cluster: Cluster) -> None:
@@ -318,14 +318,14 @@ def test_failed_network_is_given_up_and_replaced_with_the_proposed_commands(clus
 
 
 def test_scheduled_backup_succeeds_after_its_directory_was_created(cluster: Cluster) -> None:
-    cluster.scenario.cli(1, "cluster", "set", "backup_interval_min=1", "backup_folder=/run/backups")
+    cluster.scenario.cli(1, "cluster", "set", "backup_interval_min=1", "backup_directory=/run/backups")
 
     def create() -> None:
         for node in ("node1", "node2", "node3"):
             cluster.execute(node, "mkdir", "/run/backups")
 
     solve(cluster, "backup_failing", create)
-    cluster.scenario.cli(1, "cluster", "set", "backup_interval_min=0", "backup_folder=")
+    cluster.scenario.cli(1, "cluster", "set", "backup_interval_min=0", "backup_directory=")
 
 
 # ---------------------------------------------------------------- evictions and joins; the numbers of nodes change

@@ -67,7 +67,7 @@ def test_example_of_the_documentation_passes_all_checks_on_a_machine(name: str, 
         file.write_text(code[1])
     secret.write_text("hush")
     options = {
-        "static_site": ("--set", "folder=/srv"),
+        "static_site": ("--set", "directory=/srv"),
         "redis_cache": ("--set", "user=nobody", "--secret-file", f"password={secret}"),
         "route": ("--set", "network=10.99.0.0/24", "--set", "gateway=10.77.9.2"),
     }

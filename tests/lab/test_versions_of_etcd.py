@@ -69,7 +69,7 @@ def test_members_restart_one_by_one_with_a_newer_etcd_and_never_with_a_wrong_one
             logs, programs = NodeLogs(lab.directory), group_processes(lab, lab.machine(PREFERRED_NODE))
             for node in (1, 2, 3):
                 install(cluster, node, new)
-            until("it is advised", lambda: "node upgrade" in remedy(cluster, "member_runs_former_etcd"), TIMEOUT_S)
+            until("it is advised", lambda: "node upgrade" in remedy(cluster, "member_runs_previous_etcd"), TIMEOUT_S)
             scenario.cli(1, "cluster", "upgrade", "--in-place", "--command", "true")
             assert versions(cluster) == {read_binary_version(new)}
             assert (logs.stops(), group_processes(lab, lab.machine(PREFERRED_NODE))) == ([], programs)

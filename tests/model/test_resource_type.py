@@ -157,7 +157,7 @@ def test_all_errors_in_the_manifest_of_a_resource_type_are_reported() -> None:
         ),
     )
     found = {problem.code for problem in check_manifest(wrong)}
-    assert found == {"property_name_form", "property_defined_twice", "property_kind", "words_missing"}
+    assert found == {"property_name_form", "property_defined_twice", "property_kind", "description_missing"}
 
 
 @pytest.mark.parametrize(

@@ -126,7 +126,7 @@ def test_script_whose_daemon_was_killed_fails_at_once_and_starts_again(
 @pytest.mark.root
 def test_script_that_does_not_end_is_killed_at_its_time_limit(host: HostUnderTest, tmp_path: Path) -> None:
     service = host.connect()
-    slow = service_of(tmp_path, start_limit_ms=300)
+    slow = service_of(tmp_path, start_timeout_ms=300)
     (tmp_path / "service").write_text("#!/bin/sh\n[ $1 != start ] || sleep 86400\n")
     service.send(slow, Online("r", 1))
     assert "did not exit in time" in service.state(ReportedState.FAILED).detail

@@ -26,7 +26,7 @@ from quorate.wire.host_channel import (
 
 __all__ = ["cable"]
 
-QUICK: dict[str, PropertyValue] = {"probe_limit_ms": 60, "interface_wait_ms": 300}
+QUICK: dict[str, PropertyValue] = {"probe_timeout_ms": 60, "interface_wait_ms": 300}
 
 
 @pytest.mark.shows("ip_address")
@@ -86,7 +86,7 @@ def test_answer_of_another_interface_of_the_owner_is_no_conflict(
     arguments = ("--holdings", str(tmp_path / "h.sock"))
     with HostUnderTest(tmp_path, *arguments, prefix=("ip", "netns", "exec", owner.name)) as host:
         service = host.connect()
-        spec = Open("r", "ip_address", "address", {"address": "198.51.100.7", "probe_limit_ms": 600})
+        spec = Open("r", "ip_address", "address", {"address": "198.51.100.7", "probe_timeout_ms": 600})
         service.send(spec, Prepare("r"))
         service.pass_time(0.2)  # the start interrupts the early probe, so the address is probed again when it is online
         service.send(Online("r", 1))
@@ -111,7 +111,7 @@ def test_second_resource_with_the_same_address_fails_and_leaves_the_address_to_t
     guard.renew(60_000)
     SentinelEnd(tmp_path / "h.sock")
     arguments = ("--holdings", str(tmp_path / "h.sock"), "--guard", "quorate")
-    properties: dict[str, PropertyValue] = {"address": ADDRESS, "prefix_length": 24, "probe_limit_ms": 60}
+    properties: dict[str, PropertyValue] = {"address": ADDRESS, "prefix_length": 24, "probe_timeout_ms": 60}
     try:
         with HostUnderTest(tmp_path, *arguments, prefix=("ip", "netns", "exec", owner.name)) as host:
             service = host.connect()
@@ -137,7 +137,7 @@ def test_ipv6_address_comes_online_with_lease_protection_unless_it_is_in_use(
     guard.renew(60_000)
     sentinel = SentinelEnd(tmp_path / "h.sock")
     arguments = ("--holdings", str(tmp_path / "h.sock"), "--guard", "quorate")
-    spec = Open("r", "ip_address", "address", {"address": "FD00:77:0::0077", "prefix_length": 64, "probe_limit_ms": 60})
+    spec = Open("r", "ip_address", "address", {"address": "FD00:77:0::0077", "prefix_length": 64, "probe_timeout_ms": 60})
     other = client.inside(RouteSocket)
     try:
         with HostUnderTest(tmp_path, *arguments, prefix=("ip", "netns", "exec", owner.name)) as host:
@@ -175,7 +175,7 @@ def test_missing_prefix_length_is_taken_from_the_interface(cable: tuple[Namespac
     with HostUnderTest(tmp_path, prefix=("ip", "netns", "exec", owner.name)) as host:
         service = host.connect()
         for number, properties in enumerate(cases.values()):
-            bring_online(service, Open(f"r{number}", "ip_address", "address", {**properties, "probe_limit_ms": 0}))
+            bring_online(service, Open(f"r{number}", "ip_address", "address", {**properties, "probe_timeout_ms": 0}))
         with contextlib.closing(owner.inside(RouteSocket)) as routes:
             assert {f"{one.address}/{one.prefix_length}" for one in routes.addresses()} >= cases.keys()
         far: dict[str, PropertyValue] = {"address": "198.51.100.200", "network": "link0"}

@@ -65,7 +65,7 @@ async def test_program_must_be_an_executable_file_and_its_user_must_exist(tmp_pa
     found = await results("generic_application", **asked)
     assert found["program_installed"] == (False, "it is not an executable file")
     program.chmod(0o755)
-    relative = {"command_line": "./server", "working_folder": str(tmp_path), "user": "no-such-user"}
+    relative = {"command_line": "./server", "working_directory": str(tmp_path), "user": "no-such-user"}
     assert await results("generic_application", **relative) == {
         "program_installed": (True, ""),
         "user_exists": (False, ""),
@@ -148,7 +148,7 @@ async def test_type_that_this_node_does_not_have_is_reported() -> None:
 def test_nodes_that_ask_at_the_same_time_do_not_take_each_other_for_the_user(
     cable: tuple[Namespace, Namespace],
 ) -> None:
-    given: dict[str, PropertyValue] = {"address": ADDRESS, "prefix_length": 24, "probe_limit_ms": 900}
+    given: dict[str, PropertyValue] = {"address": ADDRESS, "prefix_length": 24, "probe_timeout_ms": 900}
     question = encode(
         PreflightRequest(type="ip_address", node="x", properties=resolve_properties(find_manifest("ip_address"), given))
     )
@@ -174,7 +174,7 @@ def test_address_is_free_until_another_machine_uses_it(cable: tuple[Namespace, N
     owner, client = cable
 
     def ask(address: str) -> dict[str, tuple[bool, str]]:
-        given: dict[str, PropertyValue] = {"address": address, "prefix_length": 24, "probe_limit_ms": 300}
+        given: dict[str, PropertyValue] = {"address": address, "prefix_length": 24, "probe_timeout_ms": 300}
         question = PreflightRequest(
             type="ip_address", node="node1", properties=resolve_properties(find_manifest("ip_address"), given)
         )

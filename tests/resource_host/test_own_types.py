@@ -49,13 +49,13 @@ async def test_example_of_the_page_works_and_passes_all_checks(directory: Path) 
     types = InstalledTypes()
     manifest = await asyncio.to_thread(types.find, "static_site")
     assert manifest is not None
-    assert [one.name for one in manifest.properties] == ["folder", "port"]
+    assert [one.name for one in manifest.properties] == ["directory", "port"]
     assert "static_site" in types.names()
     assert types.search("STATIC_SITE") == ("static_site",)
     kind = find_type("static_site")
     assert replace(manifest, code_version="") == kind.manifest
     assert len(manifest.code_version) == 12
-    await check_conformance(kind, {"folder": "/srv/www"})
+    await check_conformance(kind, {"directory": "/srv/www"})
 
 
 def test_changed_type_counts_after_it_was_read_again(directory: Path) -> None:
@@ -105,7 +105,7 @@ def test_check_of_a_type_names_the_broken_rules(tmp_path: Path) -> None:
             "check",
             f"./{name}.py",
             "--set",
-            "folder=/srv",
+            "directory=/srv",
             "--json",
         )
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)

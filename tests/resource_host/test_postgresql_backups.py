@@ -83,7 +83,7 @@ async def as_postgres(directory: Path, command: str) -> None:
 
 
 async def test_restore_to_a_time_passes_files_that_a_lost_primary_had_not_archived(replicas: Replicas) -> None:
-    repository = use_repository(replicas, copy_from_backup=True)
+    repository = use_repository(replicas, rebuild_from_backup=True)
     allow_alter_system(replicas)
     data = await begin(replicas, 2)
     assert "restored from a backup" in lines_of(replicas[2])
@@ -242,8 +242,8 @@ async def test_new_cluster_restores_from_a_repository_and_writes_only_after_a_ha
 
 @pytest.mark.soak
 async def test_replica_gets_its_copy_from_a_backup_and_else_from_the_primary(replicas: Replicas) -> None:
-    repository = use_repository(replicas, copy_from_backup=True)
-    change(replicas[2], wal_folder=str(replicas.directory / "log"))
+    repository = use_repository(replicas, rebuild_from_backup=True)
+    change(replicas[2], wal_directory=str(replicas.directory / "log"))
     await begin(replicas)
     await write(1, 1, ends_file=True)
     await write(1, 2)
@@ -265,7 +265,7 @@ async def test_replica_gets_its_copy_from_a_backup_and_else_from_the_primary(rep
 @pytest.mark.soak
 async def test_restore_never_writes_into_a_tablespace_of_the_present_data(replicas: Replicas) -> None:
     first, space = replicas[1], replicas.directory / "space"
-    use_repository(replicas, wal_folder=str(replicas.directory / "log"))
+    use_repository(replicas, wal_directory=str(replicas.directory / "log"))
     data = await begin(replicas)
     await as_postgres(replicas.directory, f"mkdir {space}")
     await ask(1, f"CREATE TABLESPACE space LOCATION '{space}'")
@@ -313,7 +313,7 @@ async def test_schedule_makes_backups_and_backups_can_be_turned_on_and_off(repli
 @pytest.mark.soak
 async def test_major_upgrade_and_the_way_back(replicas: Replicas) -> None:
     old, new, data = programs_of("15"), programs_of("17"), replicas.directory / "n1"
-    use_repository(replicas, program_folder=str(old))
+    use_repository(replicas, bin_directory=str(old))
     before = await begin(replicas, 2)
     await write(1, 1)
     await replicas[1].offline()
@@ -325,13 +325,13 @@ async def test_major_upgrade_and_the_way_back(replicas: Replicas) -> None:
     generation, given_up = 1, [before]
     for programs, directory, rows in ((new, "n1.new", "1"), (old, "n1.replaced-*", "1")):
         for node in (1, 2):
-            change(replicas[node], program_folder=str(programs))
+            change(replicas[node], bin_directory=str(programs))
         generation = await adopt(replicas, 1, str(next(replicas.directory.glob(directory))), generation, *given_up)
         if programs == old:
-            change(replicas[2], program_folder=str(new))
+            change(replicas[2], bin_directory=str(new))
             with pytest.raises(CannotComeOnlineHere, match="another database"):
                 await replicas[2].rebuild(at(1))
-            change(replicas[2], program_folder=str(old))
+            change(replicas[2], bin_directory=str(old))
         await copy_adopted(replicas, 2, 1, *given_up)
         await keep_repository(replicas[1])
         assert await ask(1, ROWS) == f"{rows}\n"
@@ -352,7 +352,7 @@ async def test_major_upgrade_and_the_way_back(replicas: Replicas) -> None:
 async def test_restore_has_every_acknowledged_commit_after_random_failures(replicas: Replicas, version: str) -> None:
     """Primaries end with files that they have not archived, also before they have looked at the repository."""
     choose, writers = random.Random(f"{SEED} {version}"), Writers(2)
-    use_repository(replicas, program_folder=str(programs_of(version)), copy_from_backup=choose.random() < 0.5)
+    use_repository(replicas, bin_directory=str(programs_of(version)), rebuild_from_backup=choose.random() < 0.5)
     allow_alter_system(replicas, version)
     await begin(replicas, 2, 3)
     primary, generation = 1, 1

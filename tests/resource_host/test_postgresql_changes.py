@@ -132,7 +132,7 @@ WRONG_VALUES: tuple[tuple[dict[str, PropertyValue], str], ...] = (
     ({"initdb_options": ["--locale=C --encoding=LATIN1"]}, "commas must separate"),
     ({"initdb_options": ["--waldir=/tmp/x"]}, "instead of --waldir"),
     ({"initdb_options": ["--lokale=C"]}, "initdb: unrecognized option '--lokale=C'"),
-    ({"data_folder": "/srv/db", "wal_folder": "/srv/db/log"}, "outside of data_folder"),
+    ({"data_directory": "/srv/db", "wal_directory": "/srv/db/log"}, "outside of data_directory"),
 )
 
 
@@ -229,7 +229,7 @@ async def test_new_minor_version_is_pending_until_the_restart(
     directory.mkdir()
     for program in PROGRAMS.iterdir():
         (directory / program.name).symlink_to(program)
-    change(first, program_folder=str(directory))
+    change(first, bin_directory=str(directory))
     monkeypatch.setattr(reconfiguration, "POLL_INTERVAL_S", 0.0)
     await first.create()
     await replicas.promote(1, 1)
@@ -324,7 +324,7 @@ async def test_copies_use_the_directory_for_the_log_and_their_failures_spare_the
 ) -> None:
     first, second, log = replicas[1], replicas[2], replicas.directory / "log2"
     for node in (1, 2):
-        change(replicas[node], wal_folder=str(replicas.directory / f"log{node}"), initdb_options=["--wal-segsize=2"])
+        change(replicas[node], wal_directory=str(replicas.directory / f"log{node}"), initdb_options=["--wal-segsize=2"])
     await first.create()
     await replicas.promote(1, 1)
     assert await ask(1, "SHOW wal_segment_size") == "2MB\n"
@@ -364,7 +364,7 @@ async def test_copies_use_the_directory_for_the_log_and_their_failures_spare_the
 @pytest.mark.root
 async def test_hanging_archive_command_does_not_make_a_stop_wait_for_its_limit(replicas: Replicas) -> None:
     first, began = replicas[1], replicas.directory / "n1/began"
-    change(first, settings=[SMALL, "archive_mode=on", "archive_command=touch began; sleep 1000"], stop_limit_ms=100_000)
+    change(first, settings=[SMALL, "archive_mode=on", "archive_command=touch began; sleep 1000"], stop_timeout_ms=100_000)
     await first.create()
     await replicas.promote(1, 1)
     await ask(1, "SELECT pg_switch_wal()")
@@ -384,7 +384,7 @@ async def test_hanging_disk_is_noticed_although_the_server_answers(replicas: Rep
     await execute("mkfs.ext4", "-q", str(image))
     await execute("mount", "-o", "loop", str(image), str(disk))
     try:
-        change(first, wal_folder=str(disk / "log"), disk_timeout_ms=1000)
+        change(first, wal_directory=str(disk / "log"), disk_timeout_ms=1000)
         await first.create()
         await replicas.promote(1, 1)
         await second.rebuild(at(1))
@@ -434,7 +434,7 @@ async def test_subscriber_gets_every_row_once_through_a_failover_and_a_move(
 ) -> None:
     first, second, subscriber = replicas[1], replicas[2], replicas[3]
     for replica in (first, second, subscriber):
-        change(replica, program_folder=str(programs_of(version)), logical_replication=True)
+        change(replica, bin_directory=str(programs_of(version)), logical_replication=True)
     await replicas.start(2)
     await second.stand_by(at(1))
     await subscriber.create()

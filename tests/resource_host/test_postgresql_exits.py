@@ -231,7 +231,7 @@ async def test_smart_shutdown_by_hand_fails_the_primary_and_restarts_a_standby(r
     await replicas.start(2)
     for node, replica in ((2, second), (1, first)):
         await replica._server.query("SELECT 1")
-        data = replica._server.settings.data_folder
+        data = replica._server.settings.data_directory
         assert (await replica._server.run("pg_ctl", "stop", "-D", data, "-m", "smart", "--no-wait")).exit_code == 0
         async with asyncio.timeout(TIMEOUT_S):
             while "shutting down" not in await ask(node, "SELECT 1"):

@@ -205,7 +205,7 @@ async def test_user_with_the_right_to_replicate_does_not_replace_a_replica(repli
 @variant
 async def test_clients_that_never_log_in_do_not_delay_a_stop(replicas: Replicas) -> None:
     limits = ("max_connections=5", "max_wal_senders=2", "max_worker_processes=0", "autovacuum_max_workers=1")
-    change(replicas[1], settings=["shared_buffers=16MB", *limits], stop_limit_ms=15_000)
+    change(replicas[1], settings=["shared_buffers=16MB", *limits], stop_timeout_ms=15_000)
     await replicas[1].create()
     await replicas.promote(1, 1)
     with contextlib.ExitStack() as clients:

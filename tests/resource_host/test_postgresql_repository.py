@@ -125,8 +125,8 @@ class Node:
         self.prepare(pgbackrest=PGBACKREST, pg_controldata=CONTROL_DATA, postgres=server, names="", push="0", calls="")
         self.settings = replace(
             DEFAULTS,
-            data_folder=str(self.data),
-            program_folder=str(self.programs),
+            data_directory=str(self.data),
+            bin_directory=str(self.programs),
             user=getpass.getuser(),
             backup_options=["repo1-path=/nowhere"],
             backup_schedule="",

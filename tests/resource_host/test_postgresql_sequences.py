@@ -132,7 +132,7 @@ class Site:
 async def test_every_restore_has_exactly_the_rows_that_the_client_wrote(store: str, version: str) -> None:
     async with contextlib.AsyncExitStack() as stack:
         replicas, choose = await stack.enter_async_context(three_replicas()), random.Random(f"{SEED} {store}")
-        use_repository(replicas, program_folder=str(programs_of(version)))
+        use_repository(replicas, bin_directory=str(programs_of(version)))
         options = ["compress-type=lz4", "repo1-bundle=y"]  # both save time
         if store == "s3":
             options += await stack.enter_async_context(minio(replicas.directory / "s3"))

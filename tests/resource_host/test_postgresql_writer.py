@@ -149,7 +149,7 @@ async def test_verification_gives_up_before_its_wal_fills_the_disk(replicas: Rep
     disk.mkdir()
     await execute("mount", "-t", "tmpfs", "-o", "size=800m,mode=755", "none", str(disk))
     try:
-        use_repository(replicas, data_folder=str(disk / "n1"))
+        use_repository(replicas, data_directory=str(disk / "n1"))
         await begin(replicas)
         await ask(1, "INSERT INTO written SELECT generate_series(1, 300000)")
         await job(replicas[1], "archive")
@@ -168,7 +168,7 @@ async def test_verification_gives_up_before_its_wal_fills_the_disk(replicas: Rep
 
 @pytest.mark.parametrize("version", ["15", "18"])
 async def test_mistyped_backup_options_are_refused(replicas: Replicas, version: str) -> None:
-    path = f"repo1-path={use_repository(replicas, program_folder=str(programs_of(version)))}"
+    path = f"repo1-path={use_repository(replicas, bin_directory=str(programs_of(version)))}"
     for options, words in (
         ([f"{path}/new", "repo1-cipher-type=aes-256-cbc", "stanza=shop", "archive-async=y"], ""),
         (["repo1-type=s3", "repo1-path=/db", "repo1-s3-bucket=b"], ""),
@@ -184,7 +184,7 @@ async def test_mistyped_backup_options_are_refused(replicas: Replicas, version: 
 
 async def test_alter_system_is_refused_from_version_17_and_an_edit_of_its_file_is_undone(replicas: Replicas) -> None:
     for node in (1, 2):
-        change(replicas[node], program_folder=str(programs_of("17")))
+        change(replicas[node], bin_directory=str(programs_of("17")))
     await replicas.start(2)
     for node in (1, 2):
         assert "is not allowed" in await ask(node, "ALTER SYSTEM SET synchronous_standby_names = ''")

@@ -45,7 +45,7 @@ async def test_port_that_cannot_be_opened_fails_the_start_with_the_reason() -> N
 
 
 async def test_routed_address_is_guarded_but_neither_probed_nor_announced() -> None:
-    values = resolve_properties(ip_address.MANIFEST, {"address": "192.0.2.0", "way": "routed"})
+    values = resolve_properties(ip_address.MANIFEST, {"address": "192.0.2.0", "mode": "routed"})
     context = MemoryContext(values, World(answering={"192.0.2.0": "a cloud that answers every request"}))
     resource = ip_address.IpAddress(context)
     assert [one.passed for one in await resource.check_node()] == [True]

@@ -155,7 +155,7 @@ def test_program_finishes_its_work_before_the_stop_signal(host: HostUnderTest, *
         "command_line": command,
         "user": "root",
         "wait_for_ready": True,
-        "finish_limit_ms": timeout_ms,
+        "finish_timeout_ms": timeout_ms,
     }
     bring_online(service, Open("r", "generic_application", "web", properties))
     # Nobody knows when the program asks for the notice, so the test asks, too. One request is enough for the delay.

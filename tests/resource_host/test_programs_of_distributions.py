@@ -40,7 +40,7 @@ def test_data_choose_the_version_of_postgresql_and_a_new_database_gets_the_newes
 
 def test_named_directory_of_postgresql_is_the_only_one_that_is_used(tmp_path: Path) -> None:
     install(tmp_path / "usr/bin", "15")
-    settings = replace(DEFAULTS, program_folder=str(own := tmp_path / "opt/bin"))
+    settings = replace(DEFAULTS, bin_directory=str(own := tmp_path / "opt/bin"))
     with pytest.raises(BinariesNotFound, match="opt/bin has none of PostgreSQL 15 to 18"):
         find_bindir(settings, "", tmp_path)
     install(own, "18")

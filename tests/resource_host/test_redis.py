@@ -143,7 +143,7 @@ async def test_foreign_files_and_settings_of_the_cluster_are_refused(
 ) -> None:
     (tmp_path / "letters").touch()
     _, second, _ = replicas
-    directory = str(second.context.properties["data_folder"])
+    directory = str(second.context.properties["data_directory"])
     shutil.copytree(tmp_path, directory)
     shutil.chown(directory, "redis")
     with pytest.raises(CannotComeOnlineHere, match="no append-only file of Redis"):
@@ -182,7 +182,7 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
         while await ask(2, "GET", "word") != "later":
             await second.position()
 
-    shutil.move(directory := second._server.settings.data_folder, f"{directory}-away")
+    shutil.move(directory := second._server.settings.data_directory, f"{directory}-away")
     assert (await second.position(), await second.fits()) == (None, False)
 
 
@@ -211,7 +211,7 @@ async def test_copy_never_replaces_another_database(replicas: tuple[Redis, Redis
         await administer(second, "FUNCTION", "FLUSH")
         await administer(second, "SHUTDOWN")
         await second.terminate()
-        Path(second._server.settings.data_folder, REDIS_DATASET_ID_FILE).unlink()  # noqa: ASYNC240 - it is in memory
+        Path(second._server.settings.data_directory, REDIS_DATASET_ID_FILE).unlink()  # noqa: ASYNC240 - it is in memory
 
 
 @pytest.mark.needs("redis")

@@ -226,8 +226,8 @@ async def test_new_keys_need_no_restart_and_cut_off_a_replica_with_old_keys(
 async def older_server(replica: Redis, *options: str) -> AsyncIterator[None]:
     """Run the data of a replica as release 2 does: without TLS, and with one password for everything."""
     own = replica._server.settings
-    Path(own.data_folder, TLS_ONLY_MARKER_FILE).unlink(missing_ok=True)  # noqa: ASYNC240 - it is in memory
-    words = ("--port", str(PORT), "--bind", *own.listen_addresses, "--dir", own.data_folder, "--appendonly", "yes")
+    Path(own.data_directory, TLS_ONLY_MARKER_FILE).unlink(missing_ok=True)  # noqa: ASYNC240 - it is in memory
+    words = ("--port", str(PORT), "--bind", *own.listen_addresses, "--dir", own.data_directory, "--appendonly", "yes")
     words += ("--requirepass", SECRETS["password"], "--masterauth", SECRETS["password"], "--save", "")
     words += ("--replica-announce-ip", replica.context.node, "--repl-diskless-sync-delay", "0")
     server = await asyncio.create_subprocess_exec(f"{NAME}-server", *words, *options, user="redis")
@@ -269,7 +269,7 @@ async def test_replicas_of_release_2_change_over_one_by_one_and_never_go_back(
     for replica in (second, third):
         await replica.rebuild(at(1))
         await replica.offline()
-        Path(replica._server.settings.data_folder, TLS_ONLY_MARKER_FILE).unlink()  # noqa: ASYNC240
+        Path(replica._server.settings.data_directory, TLS_ONLY_MARKER_FILE).unlink()  # noqa: ASYNC240
     await first.offline()
     confirmed = list[str]()
     writer = asyncio.create_task(write_always(confirmed))

@@ -137,7 +137,7 @@ async def test_run_is_recorded_before_its_program_starts_and_its_failure_is_show
 
 async def test_run_that_a_lost_node_has_begun_is_not_begun_again_by_default() -> None:
     lost = run(datetime(datetime.now(UTC).year, 1, 1, tzinfo=UTC).timestamp())
-    year: dict[str, PropertyValue] = {"late_limit_s": 31_536_000, "schedule": "0 0 1 1 *", "time_zone": "UTC"}
+    year: dict[str, PropertyValue] = {"max_delay_s": 31_536_000, "schedule": "0 0 1 1 *", "time_zone": "UTC"}
     known = JobRuns(since_s=0.0, schedule="0 0 1 1 *", time_zone="UTC", runs=(lost,))
     made = context(known, after_failure="skip", **year)
     job = ScheduledJob(made)
@@ -154,7 +154,7 @@ async def test_run_that_a_lost_node_has_begun_is_not_begun_again_by_default() ->
 
 
 async def test_job_with_a_changed_schedule_does_not_run_for_a_past_time() -> None:
-    year: dict[str, PropertyValue] = {"late_limit_s": 31_536_000, "schedule": "0 0 1 1 *"}
+    year: dict[str, PropertyValue] = {"max_delay_s": 31_536_000, "schedule": "0 0 1 1 *"}
     for previous, count in (("0 0 1 1 *", 1), ("0 0 2 1 *", 0)):
         made = context(JobRuns(since_s=0.0, schedule=previous), **year)
         job = ScheduledJob(made)
@@ -166,7 +166,7 @@ async def test_job_with_a_changed_schedule_does_not_run_for_a_past_time() -> Non
 
 
 async def test_present_run_can_end_before_the_resource_stops() -> None:
-    made = context(finish_limit_ms=60_000)
+    made = context(finish_timeout_ms=60_000)
     job = ScheduledJob(made)
     await job.online()
     await started(made)

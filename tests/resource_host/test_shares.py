@@ -70,14 +70,14 @@ class Node:
 
     def nfs(self, resource_id: str = "r", **more: PropertyValue) -> Open:
         clients: PropertyValue = ["127.0.0.0/8", ADDRESS]
-        properties = {"folder": str(self.folder), "clients": clients, "grace_s": GRACE_S, **more}
+        properties = {"directory": str(self.folder), "clients": clients, "grace_s": GRACE_S, **more}
         return Open(resource_id, "nfs_share", "share", properties)
 
     def samba(self, resource_id: str = "r", **more: PropertyValue) -> Open:
         sealed = read_keyring_file(self.secrets).seal(
             ["games=a $x'y"], resource_associated_data(resource_id, "users"), "1"
         )
-        properties = {"folder": str(self.folder), "share_name": "files", **more}
+        properties = {"directory": str(self.folder), "share_name": "files", **more}
         return Open(resource_id, "samba_share", "share", properties, secrets={"users": sealed})
 
     def nfs_client(self, address: str = "127.0.0.1", user: int = 0) -> str:
@@ -239,9 +239,9 @@ def test_directory_is_created_on_a_new_disk(node: Node) -> None:
 @pytest.mark.root
 def test_directory_that_clients_must_not_use_is_refused_with_the_remedy(node: Node) -> None:
     (node.disk / "link").symlink_to(node.folder)
-    refusals = {"missing": "create it", "link": f"set folder={node.folder}", "": "share a directory below it"}
+    refusals = {"missing": "create it", "link": f"set directory={node.folder}", "": "share a directory below it"}
     for number, (name, remedy) in enumerate(refusals.items()):
-        assert remedy in node.refusal(node.nfs(f"r{number}", folder=str(node.disk / name)))
+        assert remedy in node.refusal(node.nfs(f"r{number}", directory=str(node.disk / name)))
     node.disk.chmod(0o777)
     assert "let only root change it" in node.refusal(node.nfs("open"))
 
@@ -250,7 +250,7 @@ def test_directory_that_clients_must_not_use_is_refused_with_the_remedy(node: No
 @pytest.mark.root
 @pytest.mark.parametrize("kind", [NfsShare, SambaShare])
 async def test_missing_server_is_reported_with_its_package(node: Node, kind: type[FileShare]) -> None:
-    given: dict[str, PropertyValue] = {"folder": str(node.folder), "clients": ["192.0.2.0/24"], "port": 12049}
+    given: dict[str, PropertyValue] = {"directory": str(node.folder), "clients": ["192.0.2.0/24"], "port": 12049}
     given |= {"share_name": "files", "guests": True} if kind is SambaShare else {}
     context = MemoryContext(resolve_properties(kind.manifest, given), World(answer_call=lambda *_: (127, False)))
     with pytest.raises(CannotComeOnlineHere, match=f"install {kind.packages[0]}"):
@@ -260,10 +260,10 @@ async def test_missing_server_is_reported_with_its_package(node: Node, kind: typ
 @pytest.mark.parametrize(
     ("name", "value"),
     [
-        ("folder", '/srv/a"; Squash = none; Path = "/'),
-        ("folder", "/srv/a\n[global]"),
-        ("folder", "/srv/%u"),
-        ("folder", "/srv/../etc"),
+        ("directory", '/srv/a"; Squash = none; Path = "/'),
+        ("directory", "/srv/a\n[global]"),
+        ("directory", "/srv/%u"),
+        ("directory", "/srv/../etc"),
         ("clients", ["192.0.2.0/24; Access_Type = RW"]),
         ("clients", ["192.0.2.1\nroot preexec = reboot"]),
         ("address", "192.0.2.1; Protocols = 3"),
@@ -287,5 +287,5 @@ def test_value_that_would_add_settings_to_the_server_is_refused(name: str, value
 def test_directory_that_a_user_could_replace_by_a_link_after_the_start_is_not_shared(node: Node) -> None:
     """Samba follows the path again for each client."""
     (node.folder / "inner").mkdir()
-    refusal = node.refusal(node.samba(folder=str(node.folder / "inner")))
+    refusal = node.refusal(node.samba(directory=str(node.folder / "inner")))
     assert f"folder is not safe: every user can change the directory {node.folder};" in refusal

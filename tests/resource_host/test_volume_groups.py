@@ -83,9 +83,9 @@ def test_new_owner_writes_its_system_id_into_the_volume_group(service: ServiceEn
 def test_volume_group_of_a_foreign_machine_is_taken_only_with_permission(service: ServiceEnd, disk: str) -> None:
     run("vgcreate", *ANY_MACHINE, GROUP, disk)
     service.send(opened(), Online("r", 1))
-    assert "set former_system_id=foreign" in service.state(ReportedState.CANNOT_HERE).detail
+    assert "set previous_system_id=foreign" in service.state(ReportedState.CANNOT_HERE).detail
     assert field("vg_systemid,vg_tags") == "foreign"
-    service.send(opened(former_system_id="foreign"), Online("r", 1))
+    service.send(opened(previous_system_id="foreign"), Online("r", 1))
     service.state(ReportedState.ONLINE)
     assert field("vg_systemid") == OWN_ID
 

@@ -27,7 +27,7 @@ class Resource:
 
     def __init__(self) -> None:
         given: dict[str, PropertyValue] = {"command_line": "/srv/run", "user": "web", "wait_for_ready": True}
-        given["finish_limit_ms"] = 600_000
+        given["finish_timeout_ms"] = 600_000
         properties = resolve_properties(GenericApplication.manifest, given)
         self.host = QuietHost()
         self.instance = Instance(

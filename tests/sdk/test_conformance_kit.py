@@ -35,7 +35,7 @@ from quorate.sdk.testing import ConformanceFailure, check_conformance, run_calls
 
 APPLICATION: dict[str, PropertyValue] = {"CommandLine": "server --port 80", "environment": ["MODE=test"], "user": "web"}
 ADDRESS: dict[str, PropertyValue] = {"address": "192.0.2.7", "prefix_length": 24}
-NOT_GIVEN: dict[str, PropertyValue] = {"way": "arp", "subnet_mask": "", "network": "", "interface_wait_ms": 0}
+NOT_GIVEN: dict[str, PropertyValue] = {"mode": "arp", "subnet_mask": "", "network": "", "interface_wait_ms": 0}
 
 
 def test_every_built_in_type_and_family_has_a_case_for_the_kit() -> None:
@@ -171,7 +171,7 @@ async def test_address_cannot_come_online_on_a_node_without_a_matching_interface
 
 @pytest.mark.conformance("RT-06")
 async def test_address_is_protected_probed_added_and_announced_with_only_one_probe() -> None:
-    properties = {**ADDRESS, **NOT_GIVEN, "probe_limit_ms": 10, "probe_fresh_ms": 5000}
+    properties = {**ADDRESS, **NOT_GIVEN, "probe_timeout_ms": 10, "probe_fresh_ms": 5000}
     context = MemoryContext(properties, World())
     address = IpAddress(context)
     await address.online()
@@ -187,7 +187,7 @@ async def test_address_is_protected_probed_added_and_announced_with_only_one_pro
 
 
 async def test_address_is_added_without_waiting_for_a_probe_that_already_runs() -> None:
-    properties = {**ADDRESS, **NOT_GIVEN, "probe_limit_ms": 10, "probe_fresh_ms": 5000}
+    properties = {**ADDRESS, **NOT_GIVEN, "probe_timeout_ms": 10, "probe_fresh_ms": 5000}
     context = MemoryContext(properties, World())
     address = IpAddress(context)
     await address.prepare()

@@ -20,7 +20,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere
 from quorate.sdk.testing import run_calls
 
 ADDRESS: dict[str, PropertyValue] = {"address": "192.0.2.7", "prefix_length": 24}
-NOT_GIVEN: dict[str, PropertyValue] = {"way": "arp", "subnet_mask": "", "network": "", "interface_wait_ms": 0}
+NOT_GIVEN: dict[str, PropertyValue] = {"mode": "arp", "subnet_mask": "", "network": "", "interface_wait_ms": 0}
 
 
 @contextmanager
@@ -116,7 +116,7 @@ async def test_process_is_recognised_only_if_it_runs_in_the_same_working_directo
     with running(path, sys.executable, "worker.py", directory=tmp_path) as process:
         elsewhere = await run_calls(GenericApplication, properties, World(), "open", "probe")
         assert isinstance(elsewhere.problem, CannotComeOnlineHere)
-        here = {**properties, "working_folder": str(tmp_path)}
+        here = {**properties, "working_directory": str(tmp_path)}
         found = await run_calls(GenericApplication, here, World(), "open", "probe")
         assert str(process.pid) in str(found.answer)
 
@@ -163,7 +163,7 @@ async def test_probe_of_a_program_without_a_pid_file_finds_nothing() -> None:
 async def test_address_that_is_already_on_the_interface_is_reported_and_taken_over() -> None:
     outcome = await run_calls(IpAddress, ADDRESS, World(), "open", "probe")
     assert outcome.answer == ""
-    properties = {**ADDRESS, **NOT_GIVEN, "probe_limit_ms": 0, "probe_fresh_ms": 0}
+    properties = {**ADDRESS, **NOT_GIVEN, "probe_timeout_ms": 0, "probe_fresh_ms": 0}
     context = MemoryContext(properties, World())
     address = IpAddress(context)
     find_interface = context.addresses.find_interface("192.0.2.7", 24, "")
@@ -178,7 +178,7 @@ async def test_address_that_is_already_on_the_interface_is_reported_and_taken_ov
 
 
 async def test_address_that_another_machine_uses_is_reported_as_found() -> None:
-    properties = {**ADDRESS, **NOT_GIVEN, "probe_limit_ms": 10, "probe_fresh_ms": 0}
+    properties = {**ADDRESS, **NOT_GIVEN, "probe_timeout_ms": 10, "probe_fresh_ms": 0}
     context = MemoryContext(properties, World(answering={"192.0.2.7": "02:00:00:00:00:07"}))
     with pytest.raises(Exception, match="in use"):
         await IpAddress(context).online()

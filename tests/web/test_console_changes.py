@@ -393,7 +393,7 @@ async def test_receiver_of_alerts_is_added_and_gets_a_test_message(browser: Brow
     await browser.sign_in("ann")
     empty = (await browser.http.get("/alerts/add")).text
     assert "as soon as the fields are filled in" in empty
-    given = {"name": "ops", "way": "mail", "target": "ops@example.org", "severity": "error"}
+    given = {"name": "ops", "mode": "mail", "target": "ops@example.org", "severity": "error"}
     form = await browser.form("/alerts/add")
     looked = await browser.http.post("/alerts/add", data={**form, **given, "do": "look"}, headers=OWN)
     assert "quorate alert create ops --mail ops@example.org --severity error" in looked.text
@@ -422,7 +422,7 @@ async def test_receiver_of_alerts_is_changed_and_an_empty_secret_keeps_the_store
     assert "x.example" not in shown
 
     async def change(**given: str) -> str:
-        form = {**await browser.form(path), "way": "webhook", "target": "", "severity": "error", **given}
+        form = {**await browser.form(path), "mode": "webhook", "target": "", "severity": "error", **given}
         looked = (await browser.http.post(path, data={**form, "do": "look"}, headers=OWN)).text
         seen = re.search(r'name="seen" value="(\w+)"', looked)
         assert seen is not None
@@ -612,7 +612,7 @@ async def test_assistant_makes_a_service_on_a_replicated_disk_of_two_nodes(brows
         "replicated": "yes",
         "file_system": "xfs",
     }
-    answers |= {"device": "/dev/vg0/a", "mount_point": "/srv/a", "folder": "/srv/a/b", "clients": "192.0.2.0/24"}
+    answers |= {"device": "/dev/vg0/a", "mount_point": "/srv/a", "directory": "/srv/a/b", "clients": "192.0.2.0/24"}
     routing = {"address": "192.0.2.9/24", "probe_port": "61000", "provider": "aws-private"}
 
     asked = await browser.http.post("/make/service", data={**answers, **routing, "step": "3"}, headers=OWN)

@@ -27,9 +27,9 @@ async def test_outcome_is_unknown_only_if_the_service_has_received_a_change(tmp_
         writer.close()
 
     async with DaemonClient(tmp_path / "console.sock") as service:
-        assert await problem_of(service.change(*MOVE, {})) == "service_silent", "nothing was sent"
+        assert await problem_of(service.change(*MOVE, {})) == "daemon_unresponsive", "nothing was sent"
         async with await asyncio.start_unix_server(end_without_answer, tmp_path / "console.sock"):
-            assert await problem_of(service.change(*MOVE, {})) == "answer_lost"
-            assert await problem_of(service.create_token("a session")) == "answer_lost"
-            assert await problem_of(service.change(*MOVE, {}, preview="true")) == "service_silent"
-            assert await problem_of(service.read("a session", "/v1/me", WhoAmI)) == "service_silent"
+            assert await problem_of(service.change(*MOVE, {})) == "response_lost"
+            assert await problem_of(service.create_token("a session")) == "response_lost"
+            assert await problem_of(service.change(*MOVE, {}, preview="true")) == "daemon_unresponsive"
+            assert await problem_of(service.read("a session", "/v1/me", WhoAmI)) == "daemon_unresponsive"

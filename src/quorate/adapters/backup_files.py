@@ -31,11 +31,11 @@ def check_backup_target(target: Path) -> list[Problem]:
     """Check that a backup can be written to `target`. Return the problems, or an empty list (DB-11)."""
     directory = target if target.is_dir() else target.parent
     if not directory.is_dir():
-        return [error("backup_folder_missing", where=str(target), folder=directory)]
+        return [error("backup_directory_missing", where=str(target), directory=directory)]
     if target.exists() and not target.is_dir() and not target.is_file():
-        return [error("backup_target_unfit", where=str(target), target=target)]
+        return [error("backup_target_unusable", where=str(target), target=target)]
     if not os.access(directory, os.W_OK | os.X_OK):
-        return [error("backup_folder_read_only", where=str(target), folder=directory)]
+        return [error("backup_directory_read_only", where=str(target), directory=directory)]
     return []
 
 

@@ -73,7 +73,7 @@ def create_context_directory(directory: Path) -> Iterator[int]:
             parent, opened = stack.enter_context(_open_directory(directory, new=True))
         except OSError as problem:
             why = problem.strerror or problem
-            raise Refused([error("folder_unusable", where="folder", folder=directory, problem=why)]) from problem
+            raise Refused([error("directory_unusable", where="directory", directory=directory, problem=why)]) from problem
         try:
             yield opened
         except BaseException:
@@ -118,7 +118,7 @@ def load_contexts() -> dict[str, ClientContext]:
         try:
             found[path.parent.name] = decode(path.read_bytes(), ClientContext, str(path))
         except CorruptData as problem:
-            raise Refused([error("profile_damaged", where=str(path), problem=problem)]) from problem
+            raise Refused([error("context_damaged", where=str(path), problem=problem)]) from problem
         except OSError:
             continue  # the context belongs to another user
     return found

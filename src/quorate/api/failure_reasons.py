@@ -55,7 +55,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
         reason = (
             "; ".join(found.findings[:MAX_REPORTED_FINDINGS] or found.waits_for) or "other nodes have the instances"
         )
-        return (error("copy_stays_as_it_is", where=done.name, name=done.name, reason=reason, group=found.group),)
+        return (error("instance_unchanged", where=done.name, name=done.name, reason=reason, group=found.group),)
     if not found.why_not_running or _is_running(view, group):
         return (_wrong_node_problem(view, group, began_s),)
     name, details = found.group, _explain_command(found.group)

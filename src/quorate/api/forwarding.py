@@ -102,7 +102,7 @@ class Forwarder:
                     response = await http.send(request)
                 except NoResponse as problem:
                     if problem.was_sent:
-                        lost = error("answer_lost", where="node", receiver=node.name, problem=problem)
+                        lost = error("response_lost", where="node", receiver=node.name, problem=problem)
                         raise ChangeOutcomeUnknown(Refused([lost])) from problem
                     tried.append(f"{address} ({problem})")
                 else:

@@ -125,7 +125,7 @@ class SessionManager:
     def _report_sign_in(
         self, session: str, begun: ConsoleSession, method: str, *, only_here: bool = False
     ) -> SignInResponse:
-        self._log("info", "signed in", begun.name, source=begun.source, role=begun.role, way=method)
+        self._log("info", "signed in", begun.name, source=begun.source, role=begun.role, method=method)
         return SignInResponse(
             session=session, name=begun.name, role=begun.role, ends_s=begun.until_s, only_here=only_here
         )

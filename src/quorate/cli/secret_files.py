@@ -108,7 +108,7 @@ def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, ne
     try:
         return derive_passphrase_key(value, form)
     except DecryptionError as problem:
-        raise Refused([error("pass_phrase_unusable", problem=problem)]) from problem
+        raise Refused([error("passphrase_unusable", problem=problem)]) from problem
 
 
 def read_secret_files(given: tuple[str, ...]) -> dict[str, str]:

@@ -45,7 +45,7 @@ def post_once(url: str, tls: ssl.SSLContext, path: str, body: Value, kind: type[
             response = http.send(request)
     except NoResponse as problem:
         if problem.was_sent:
-            raise OutcomeUnknown([error("answer_lost", receiver=url, problem=problem)]) from problem
+            raise OutcomeUnknown([error("response_lost", receiver=url, problem=problem)]) from problem
         raise NoConnection([error("no_connection", where="endpoint", endpoints=url, problem=problem)]) from problem
     whole = Response(response.status, response.content)
     raise_for_status(whole)

@@ -169,7 +169,7 @@ class Connection:
                 await self._release(node)
                 failure: CallFailed = NoConnection([no_connection_problem(str(loss), [node.endpoint])])
                 if changes and loss.was_sent:
-                    failure = OutcomeUnknown([error("answer_lost", receiver=node.endpoint.label, problem=loss)])
+                    failure = OutcomeUnknown([error("response_lost", receiver=node.endpoint.label, problem=loss)])
                     if not is_idempotent:
                         raise failure from loss
                 attempts.add(failure)

@@ -66,11 +66,11 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
         return context_endpoints(contexts[names[0]], contexts_directory() / names[0])
     if chosen:
         near, known = suggest_name(chosen, contexts), ", ".join(contexts) or "none"
-        raise NoConnection([error("saved_profile_unknown", similar=near, profile=quote_name(chosen), known=known)])
+        raise NoConnection([error("context_unknown", similar=near, profile=quote_name(chosen), known=known)])
     if contexts:
-        raise NoConnection([error("several_profiles", known=", ".join(contexts))])
+        raise NoConnection([error("several_contexts", known=", ".join(contexts))])
     if os.path.exists(_root() / "var/lib/quorate/identity.json"):  # noqa: PTH110 - `Path.exists` can raise
-        raise NoConnection([error("service_not_answering", problem=f"{local} is missing")])
+        raise NoConnection([error("daemon_not_responding", problem=f"{local} is missing")])
     raise NoConnection([error("no_cluster_here", socket=local)])
 
 
@@ -85,12 +85,12 @@ def find_cluster_endpoints(given: str = "") -> list[Endpoint]:
     if len(names) > 1 and (chosen := os.environ.get(CONTEXT_ENV_VAR)) in names:
         names = [chosen]
     if len(names) > 1:
-        raise NoConnection([error("several_profiles", known=", ".join(names))])
+        raise NoConnection([error("several_contexts", known=", ".join(names))])
     if names:
         return context_endpoints(contexts[names[0]], contexts_directory() / names[0])
     if given and not _is_address(given, contexts):
         near, known = suggest_name(given, contexts), ", ".join(contexts) or "none"
-        raise NoConnection([error("saved_profile_unknown", similar=near, profile=quote_name(given), known=known)])
+        raise NoConnection([error("context_unknown", similar=near, profile=quote_name(given), known=known)])
     found = find_endpoints(given)
     profile, directory = found[0].context, found[0].context_directory
     others = context_endpoints(profile, directory) if profile is not None and directory is not None else []
@@ -127,7 +127,7 @@ def _parse_endpoint(text: str) -> Endpoint:
     fitting = [name for name, context in contexts.items() if url in context.endpoints] or list(contexts)
     chosen = os.environ.get(CONTEXT_ENV_VAR) or (fitting[0] if fitting else "")
     if chosen not in contexts:
-        raise NoConnection([error("no_credentials", where="endpoint", endpoint=url, folder=contexts_directory())])
+        raise NoConnection([error("no_credentials", where="endpoint", endpoint=url, directory=contexts_directory())])
     return Endpoint(url, context=contexts[chosen], context_directory=contexts_directory() / chosen)
 
 
@@ -152,12 +152,12 @@ def no_connection_problem(why: str, endpoints: list[Endpoint], unknown: str = ""
         with contextlib.suppress(ValueError, IndexError):  # `why` says that the certificate is corrupt
             begin, end = parse_certificate(base64.b64decode(context.certificate.split("-----")[2])).validity_period
             if not begin <= (now := time.strftime(TIME_FORMAT, time.gmtime())) <= end:
-                return error("profile_not_valid_now", where="endpoint", begin=begin, end=end, now=now)
+                return error("context_not_valid_now", where="endpoint", begin=begin, end=end, now=now)
     local = local_socket()
     if local is not None and [one.socket for one in endpoints] == [local]:
         problem = why.removeprefix(f"{endpoints[0].label}: ")
         if os.strerror(errno.EACCES) in problem:
             return error("no_permission", file=local, problem=problem)
-        return error("service_not_answering", problem=problem)
+        return error("daemon_not_responding", problem=problem)
     tried = ", ".join(endpoint.label for endpoint in endpoints)
     return error("no_connection", where="endpoint", endpoints=tried, problem=why)

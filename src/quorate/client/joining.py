@@ -78,11 +78,11 @@ def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -
         except NoConnection as problem:
             why.append(f"{host}:{port}: {problem}")
         except OutcomeUnknown as problem:
-            raise OutcomeUnknown([error("join_answer_lost", host=host)]) from problem
+            raise OutcomeUnknown([error("join_response_lost", host=host)]) from problem
     for one in found:
         if isinstance(one, _OutsideValidityPeriod):
             raise Refused([one.problem])
-    raise NoConnection([error("no_node_answers", problems="; ".join(why))])
+    raise NoConnection([error("no_node_responds", problems="; ".join(why))])
 
 
 def _find_ca(fingerprint: bytes, endpoint: tuple[str, int]) -> str | OSError:

@@ -24,7 +24,7 @@ def decode_response(response: Response, kind: type[V]) -> V:
     try:
         return decode(response.content, kind, "answer")
     except CorruptData as problem:
-        raise Unavailable([error("unexpected_answer", status=response.status, problem=problem)]) from problem
+        raise Unavailable([error("unexpected_response", status=response.status, problem=problem)]) from problem
 
 
 def raise_for_status(response: Response) -> None:
@@ -35,7 +35,7 @@ def raise_for_status(response: Response) -> None:
         problems = decode(response.content, ProblemDocument, "answer").problems
     except CorruptData:
         text = response.content[:200].decode(errors="replace")
-        problems = (error("unexpected_answer", status=response.status, problem=text),)
+        problems = (error("unexpected_response", status=response.status, problem=text),)
     match response.status:
         case 503:
             raise Unavailable(problems)

@@ -87,7 +87,7 @@ def _problems(
 
 
 def _program_problem(command: list[str], values: Mapping[str, PropertyValue]) -> str:
-    directory, environment = str(values.get("working_folder") or "/"), values.get("environment")
+    directory, environment = str(values.get("working_directory") or "/"), values.get("environment")
     variables = list(map(str, environment)) if isinstance(environment, list) else []
     search_path = next((one.removeprefix("PATH=") for one in variables if one.startswith("PATH=")), "")
     arguments = (shutil.which(command[0]) or command[0], *command[1:])

@@ -134,7 +134,7 @@ class DraftConfiguration(MutableState):
     def waits_for(self, group: str, other: str) -> bool:
         """Return True if `group` starts only after `other`, directly or transitively."""
         return other in transitive_closure(
-            group, lambda at: [*self.groups[at].waits_for, *self.groups[at].needs.get("needs_copy_of", ())]
+            group, lambda at: [*self.groups[at].waits_for, *self.groups[at].needs.get("needs_instance_of", ())]
         )
 
     def entries(self, nodes: list[str]) -> dict[str, GroupEntry]:

@@ -128,7 +128,7 @@ class _ResourceReader:
         ):
             agents = dict.fromkeys(one.take("type") for one in element.walk() if one.tag == "primitive")
             name = f"{element.title} ({', '.join(agents)})" if any(agents) else element.title
-            why = warning("import_drbd_form", name=name) if "drbd" in agents else warning("import_copies", name=name)
+            why = warning("import_drbd_form", name=name) if "drbd" in agents else warning("import_clone", name=name)
             self._report.mark_skipped(element, why)
 
     def _instances(self, clone: CibElement, primitives: list[Primitive]) -> int | str:
@@ -157,7 +157,7 @@ class _ResourceReader:
         if not made:
             return
         name, group = self._new_group(outer)
-        group.settings |= {"copies": instances} if instances else {}
+        group.settings |= {"instances": instances} if instances else {}
         ordered = read_nvpairs(self._report, "meta_attributes", element).get("ordered")
         in_order = ordered is None or ordered.as_bool is not False
         interleave = read_nvpairs(self._report, "meta_attributes", outer).get("interleave")
@@ -172,7 +172,7 @@ class _ResourceReader:
         for whole in (one for one in dict.fromkeys((outer, element)) if one.tag != "primitive"):
             first, last = (names[:1], names[-1:]) if in_order else (names, names)
             self.members[whole.take("id")] = replace(member, first=first, last=last)
-            self._report.mark_imported(whole, f"group {name}" + (f" with copies={instances}" if instances else ""))
+            self._report.mark_imported(whole, f"group {name}" + (f" with instances={instances}" if instances else ""))
 
     def _new_resource(self, primitive: Primitive) -> ResourceBuilder | None:
         made = convert_primitive(self._report, self._find_type, primitive, self._name(primitive))

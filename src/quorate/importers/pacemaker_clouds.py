@@ -17,12 +17,12 @@ def make_cloud_addresses_routed(drafts: DraftConfiguration) -> None:
             continue
         addresses = [one for one in members.values() if one.type == "ip_address"]
         for one in addresses:
-            one.properties = {"address": one.properties.get("address"), "way": "routed"}
+            one.properties = {"address": one.properties.get("address"), "mode": "routed"}
         for member, one in members.items():
             address = one.properties.get("address")
             if one.type == "cloud_address" and all(other.properties["address"] != address for other in addresses):
                 added = drafts.resource_names.allocate(f"{member}-address")
-                drafts.resources[added] = DraftResource("ip_address", {"address": address, "way": "routed"})
+                drafts.resources[added] = DraftResource("ip_address", {"address": address, "mode": "routed"})
                 group.members.append(added)
                 one.depends_on.append(added)
         drafts.report.mark_changed(group.source, warning("import_routed", name=name))

@@ -147,14 +147,14 @@ def _need_instance(drafts: DraftConfiguration, constraint: CibElement, first: st
     """Make the group of resource `then` run only next to a working instance of resource `first`."""
     group, other = drafts.group_of(then), drafts.group_of(first)
     if drafts.waits_for(other, group):
-        drafts.report.mark_changed(constraint, warning("import_circle", name=constraint.title, first=first, then=then))
+        drafts.report.mark_changed(constraint, warning("import_cycle", name=constraint.title, first=first, then=then))
     else:
-        drafts.groups[group].require("needs_copy_of", other)
+        drafts.groups[group].require("needs_instance_of", other)
         drafts.report.mark_imported(constraint, f"group {group} needs an instance of group {other} on its node")
 
 
 def _needed_instances(drafts: DraftConfiguration, group: str) -> set[str]:
-    return transitive_closure(group, lambda at: drafts.groups[at].needs.get("needs_copy_of", []))
+    return transitive_closure(group, lambda at: drafts.groups[at].needs.get("needs_instance_of", []))
 
 
 def _add_class(
@@ -231,7 +231,7 @@ def _start_after(drafts: DraftConfiguration, constraint: CibElement, first: str,
     """Make resource `then` start after resource `first`."""
     report, group, other = drafts.report, drafts.group_of(then), drafts.group_of(first)
     if drafts.depends_on(first, then) if group == other else drafts.waits_for(other, group):
-        report.mark_changed(constraint, warning("import_circle", name=constraint.title, first=first, then=then))
+        report.mark_changed(constraint, warning("import_cycle", name=constraint.title, first=first, then=then))
     elif group != other:
         drafts.groups[group].waits_for.append(other)
         report.mark_imported(constraint, f"group {group} waits for group {other}")

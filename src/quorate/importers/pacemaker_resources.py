@@ -91,7 +91,7 @@ def _add_clone_meta(builder: ResourceBuilder, pair: NvPair, group: DraftGroup, n
     report, replicated = builder.report, builder.manifest is not None and builder.manifest.is_replicated
     number = parse_score(pair.value)
     match pair.name:
-        case "ordered" if pair.as_bool and not replicated and "copies" not in group.settings:
+        case "ordered" if pair.as_bool and not replicated and "instances" not in group.settings:
             report.mark_unneeded(pair.part)
         case "promotable" if pair.as_bool and replicated:
             pair.part.accept()
@@ -99,7 +99,7 @@ def _add_clone_meta(builder: ResourceBuilder, pair: NvPair, group: DraftGroup, n
             report.mark_unneeded(pair.part)
         case "clone-max" if replicated and number is not None:
             builder.set_common(pair.part, "standbys", number - 1)
-        case "clone-max" if number is not None and "copies" in group.settings:
+        case "clone-max" if number is not None and "instances" in group.settings:
             report.mark_imported(pair.part, "instances of the group")
         case "promotable" if pair.as_bool is False:
             report.mark_unneeded(pair.part)
@@ -146,7 +146,7 @@ def import_operations(builder: ResourceBuilder, primitive: Primitive, default_ti
         elif text:
             report.mark_changed(operation, warning("import_setting", setting=f"timeout={text}", name=operation.title))
     if "monitor" in timeouts and not builder.has_agent:
-        report.mark_changed(timeouts["monitor"][1], warning("import_monitor_limit", name=builder.name))
+        report.mark_changed(timeouts["monitor"][1], warning("import_monitor_timeout", name=builder.name))
     if default_timeout is not None and (timeout_ms := parse_duration_ms(default_timeout.value)):
         timeouts = dict.fromkeys(("start", "stop", "monitor"), (timeout_ms, default_timeout.part)) | timeouts
     _add_timeouts(builder, timeouts)

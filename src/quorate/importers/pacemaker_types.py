@@ -62,7 +62,7 @@ IP_ADDRESS_CONVERSION: Final = AgentConversion(
     {"ip": "address", "ipv6addr": "address", "nic": "network", "cidr_netmask": "prefix_length"},
 )
 ROUTED_ADDRESS_CONVERSION: Final = AgentConversion(
-    "ip_address", {"ip": "address"}, {"nic": ("lo",), "cidr_netmask": ("32", "128")}, {"way": "routed"}
+    "ip_address", {"ip": "address"}, {"nic": ("lo",), "cidr_netmask": ("32", "128")}, {"mode": "routed"}
 )
 CLOUD_CONVERSIONS: Final = {
     "azure-lb": AgentConversion("probe_port", {"port": "port"}, defaults={"port": 61000}),
@@ -90,14 +90,14 @@ VIRTUAL_DOMAIN_CONVERSION: Final = AgentConversion(
 )
 PGSQL_CONVERSION: Final = AgentConversion(
     "postgresql",
-    {"pgdata": "data_folder", "pgport": "port", "pgdba": "user"},
+    {"pgdata": "data_directory", "pgport": "port", "pgdba": "user"},
     {"rep_mode": ("sync",)},
-    {"data_folder": "/var/lib/pgsql/data", "take_over": True},
+    {"data_directory": "/var/lib/pgsql/data", "take_over": True},
 )
 PGSQLMS_CONVERSION: Final = AgentConversion(
     "postgresql",
-    {"pgdata": "data_folder", "datadir": "data_folder", "pgport": "port", "system_user": "user"},
-    defaults={"data_folder": "/var/lib/pgsql/data", "take_over": True},
+    {"pgdata": "data_directory", "datadir": "data_directory", "pgport": "port", "system_user": "user"},
+    defaults={"data_directory": "/var/lib/pgsql/data", "take_over": True},
 )
 REDIS_CONVERSION: Final = AgentConversion("redis", {"port": "port", "user": "user"})
 

@@ -117,8 +117,8 @@ class Lab:
             directory.mkdir(parents=True, mode=0o755)
         except FileExistsError:
             if (directory / LEDGER_FILE).exists():
-                raise LabError("lab_exists", folder=directory, lab=name) from None
-            raise LabError("lab_folder_in_use", folder=directory) from None
+                raise LabError("lab_exists", directory=directory, lab=name) from None
+            raise LabError("lab_directory_in_use", directory=directory) from None
         try:
             _require_safe_ownership(directory)
         except LabError:
@@ -183,7 +183,7 @@ class Lab:
         if not self.plan.namespaces:
             raise LabError("lab_without_namespaces", missing="storage to take away")
         if self.plan.hardware:
-            raise LabError("lab_without_shared_folder")
+            raise LabError("lab_without_shared_directory")
         shared = str(self.directory / SHARED_DIRECTORY)
         argv = ("mount", "--bind", shared, SHARED_MOUNT_POINT) if available else ("umount", "-l", SHARED_MOUNT_POINT)
         with self.locked():
@@ -324,7 +324,7 @@ def destroy_lab(directory: Path) -> bool:
         return False
     _require_safe_ownership(directory)
     if any(directory.iterdir()) and not (directory / LEDGER_FILE).exists():
-        raise LabError("folder_is_no_lab", folder=directory, file=LEDGER_FILE)
+        raise LabError("directory_is_no_lab", directory=directory, file=LEDGER_FILE)
     with _locked(directory):
         left = CleanupLedger(directory / LEDGER_FILE).clean_up()
         for machine in _loopback_machines(directory):
@@ -333,7 +333,7 @@ def destroy_lab(directory: Path) -> bool:
             except LabError as problem:
                 left.append(problem.problem.what)
         if left:
-            raise LabError("lab_not_deleted", folder=directory, problems="; ".join(left))
+            raise LabError("lab_not_deleted", directory=directory, problems="; ".join(left))
         # Delete the ledger last: while it exists, a retry knows that this directory belongs to a lab.
         for entry in sorted(directory.iterdir(), key=lambda path: path.name == LEDGER_FILE):
             shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
@@ -356,7 +356,7 @@ def _require_safe_ownership(directory: Path) -> None:
     except UnsafePath:
         safe = False
     if not safe:
-        raise LabError("lab_of_other_user", folder=directory)
+        raise LabError("lab_of_other_user", directory=directory)
 
 
 def _loopback_machines(directory: Path) -> tuple[Machine, ...]:
@@ -372,7 +372,7 @@ def _locked(directory: Path) -> Iterator[None]:
     descriptor = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)
     try:
         if not lock_with_timeout(descriptor, LOCK_TIMEOUT_S):
-            raise LabError("lab_busy", folder=directory, limit_s=f"{LOCK_TIMEOUT_S:.0f}")
+            raise LabError("lab_busy", directory=directory, limit_s=f"{LOCK_TIMEOUT_S:.0f}")
         yield
     finally:
         os.close(descriptor)

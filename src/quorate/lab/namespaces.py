@@ -47,9 +47,9 @@ class NamespaceBackend(SharedKernelBackend):
     def __init__(self, plan: LabPlan, directory: Path) -> None:
         root = cgroup.find_root()
         if root is None:
-            raise LabError("control_groups_missing")
+            raise LabError("cgroups_missing")
         if any(directory.is_relative_to(hidden) for hidden in SHADOWED_PATHS):
-            raise LabError("lab_folder_hidden", folder=directory, hidden=", ".join(SHADOWED_PATHS))
+            raise LabError("lab_directory_hidden", directory=directory, hidden=", ".join(SHADOWED_PATHS))
         self._directory = directory
         self._systemd = plan.systemd
         self._networks = plan.node_machines[0].networks

@@ -181,7 +181,7 @@ class LabPlan:
         if self.hardware and not self.namespaces:
             raise LabError("lab_without_namespaces", missing="virtual machines")
         if self.hardware and self.quorum:
-            raise LabError("lab_without_shared_folder")
+            raise LabError("lab_without_shared_directory")
         if self.systemd and not self.namespaces:
             raise LabError("lab_without_namespaces", missing="machines with systemd")
         if self.quorum not in {"", *QUORUM_MODES}:
@@ -236,7 +236,7 @@ class LabPlan:
             hardware = plan.pop("hardware", None)
             return LabPlan(**plan, hardware=VirtualMachineSettings(**hardware) if hardware else None)
         except FileNotFoundError:
-            raise LabError("lab_missing", folder=folder) from None
+            raise LabError("lab_missing", directory=folder) from None
         except (TypeError, ValueError) as problem:
             raise LabError("lab_damaged", file=folder / PLAN_FILE, problem=problem) from None
 

@@ -87,7 +87,7 @@ class Scenario:
                     continue
                 if isinstance(output, dict):
                     return output
-        raise LabError("lab_silent", command=" ".join(argv), problems="; ".join(problems) or "no node is on")
+        raise LabError("lab_unresponsive", command=" ".join(argv), problems="; ".join(problems) or "no node is on")
 
     def wait_until(
         self, what: str, predicate: Callable[[], bool], timeout_s: float = 30.0, *, eager: bool = False

@@ -12,7 +12,7 @@ def receivers_page(found: AlertReceiverList) -> Page:
     if not found.receivers:
         return Page((Section(sentences=("nobody is told about problems",)),))
     rows = tuple((one.name, one.mode, receiver_target(one), *_filters(one)) for one in found.receivers)
-    return Page((Section(table=Table(("receiver", "way", "target", "from severity", "kinds"), rows)),))
+    return Page((Section(table=Table(("receiver", "mode", "target", "from severity", "kinds"), rows)),))
 
 
 def _filters(receiver: AlertReceiverView) -> tuple[str, str]:

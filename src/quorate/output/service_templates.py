@@ -70,7 +70,7 @@ _ROUTING: Final = tuple(
     replace(one, is_optional=True, is_routing=True)
     for one in (
         TemplateField(
-            "way",
+            "mode",
             "Traffic arrives",
             "automatic: by ARP, unless there is a probe port or a cloud",
             values=_MODES,
@@ -99,7 +99,7 @@ _HEALTH: Final = TemplateField(
     option="--health-check",
 )
 _INSTANCES: Final = TemplateField(
-    "copies",
+    "instances",
     "Instances",
     "all, or a number: the service runs on so many nodes at once, and its address on one of them; empty: it runs once",
     is_optional=True,
@@ -160,8 +160,8 @@ def _pick(answers: FormValues, *names: str) -> dict[str, PropertyValue]:
 def _address(answers: FormValues, needs: tuple[NewResource, ...] = ()) -> tuple[NewResource, ...]:
     address, _, prefix = answers.get("address", "").strip().partition("/")
     bits = int(prefix) if prefix.isascii() and prefix.isdigit() else prefix
-    mode = answers.get("way") or ("routed" if answers.get("provider") or answers.get("probe_port") else "")
-    made = _resource(answers, "address", "ip_address", needs, {"address": address, "prefix_length": bits, "way": mode})
+    mode = answers.get("mode") or ("routed" if answers.get("provider") or answers.get("probe_port") else "")
+    made = _resource(answers, "address", "ip_address", needs, {"address": address, "prefix_length": bits, "mode": mode})
     return (made,) if address else ()
 
 
@@ -223,7 +223,7 @@ def _with_instances(template: ServiceTemplate) -> ServiceTemplate:
 
 
 def _is_cloned(answers: FormValues) -> bool:
-    return answers.get("copies", "").strip() not in {"", "1"}
+    return answers.get("instances", "").strip() not in {"", "1"}
 
 
 def virtual_ip_group_name(answers: FormValues) -> str:
@@ -236,11 +236,11 @@ def group_settings(answers: FormValues, resources: tuple[NewResource, ...]) -> d
     name = answers.get("name", "")
     if not _is_cloned(answers) or _INSTANCES not in selected_template(answers).questions:
         return {name: {}}
-    instances = answers["copies"].strip()
+    instances = answers["instances"].strip()
     found: dict[str, dict[str, PropertyValue]] = {
-        name: {"copies": int(instances) if instances.isdecimal() else instances}
+        name: {"instances": int(instances) if instances.isdecimal() else instances}
     }
-    return found | {one.group: {"needs_copy_of": [name]} for one in resources if one.group != name}
+    return found | {one.group: {"needs_instance_of": [name]} for one in resources if one.group != name}
 
 
 def _disk(answers: FormValues) -> tuple[NewResource, ...]:
@@ -281,7 +281,7 @@ def _virtual_machine(answers: FormValues) -> tuple[NewResource, ...]:
 def _share(answers: FormValues, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
     """The virtual IP starts last, so that clients wait instead of getting errors."""
     disk = _disk(answers)
-    server = _resource(answers, SERVER_RESOURCE_NAME, kind, disk, {**_pick(answers, "folder"), **properties})
+    server = _resource(answers, SERVER_RESOURCE_NAME, kind, disk, {**_pick(answers, "directory"), **properties})
     return (*disk, server, *_address(answers, (server,)))
 
 
@@ -402,7 +402,7 @@ _SERVICES: Final = (
         (
             _NAME,
             *_DISK,
-            TemplateField("folder", "Shared directory", "below the mount point", option="--share"),
+            TemplateField("directory", "Shared directory", "below the mount point", option="--share"),
             TemplateField("clients", "Clients", "their addresses or networks, such as 192.0.2.0/24"),
             _ADDRESS,
         ),
@@ -415,7 +415,7 @@ _SERVICES: Final = (
         (
             _NAME,
             *_DISK,
-            TemplateField("folder", "Shared directory", "below the mount point", option="--smb"),
+            TemplateField("directory", "Shared directory", "below the mount point", option="--smb"),
             TemplateField("share_name", "Name of the share", "empty: the name of the group", is_optional=True),
             TemplateField("users", "First user", "as NAME=password; every node must have this user", is_secret=True),
             _ADDRESS,

@@ -15,7 +15,7 @@ TAKE_OVER_PROPERTY: Final = PropertyDefinition(
     name="take_over",
     kind=PropertyKind.BOOLEAN,
     default=False,
-    words="true if one node has data in data_folder already; then the cluster never creates an empty database",
+    words="true if one node has data in data_directory already; then the cluster never creates an empty database",
 )
 
 
@@ -37,7 +37,7 @@ async def require_no_server(key: ServerKey) -> None:
 def no_data_error(directory: str) -> CannotComeOnlineHere:
     """Return the error for a resource that should adopt existing data (`take_over`) that no node has."""
     return CannotComeOnlineHere(
-        f"take_over is true, but no node has a database in {directory}; mount its disk, or correct data_folder"
+        f"take_over is true, but no node has a database in {directory}; mount its disk, or correct data_directory"
     )
 
 

@@ -59,7 +59,7 @@ MANIFEST: Final = Manifest(
             words="program and its arguments, quoted as in a shell; no shell is started",
         ),
         PropertyDefinition(
-            name="working_folder",
+            name="working_directory",
             reference_alias="CurrentDirectory",
             kind=PropertyKind.STRING,
             form=PropertyForm.ABSOLUTE_PATH,
@@ -85,7 +85,7 @@ MANIFEST: Final = Manifest(
         ),
         ms_property("stop_grace_ms", "longest time for a normal stop; after it, the program is killed", default=10_000),
         ms_property(
-            "finish_limit_ms",
+            "finish_timeout_ms",
             "longest time for the last work of a program that has asked the cluster to announce its stop",
             default=10_000,
         ),
@@ -143,12 +143,12 @@ class Settings(msgspec.Struct, frozen=True):
     """The private properties of a Generic Application, as typed values."""
 
     command_line: str
-    working_folder: str
+    working_directory: str
     environment: list[str]
     user: str
     stop_signal: str
     stop_grace_ms: int
-    finish_limit_ms: int
+    finish_timeout_ms: int
     wait_for_ready: bool
     log: str
     log_limit_bytes: int
@@ -173,7 +173,7 @@ class GenericApplication(ResourceType):
         """Check if this node has the program and its user."""
         settings = self.read_settings(Settings)
         program = shlex.split(settings.command_line)[0]
-        return check_program("command_line", program, settings.user, settings.working_folder)
+        return check_program("command_line", program, settings.user, settings.working_directory)
 
     @override
     async def open(self) -> None:
@@ -205,7 +205,7 @@ class GenericApplication(ResourceType):
             settings.pid_file,
             MAX_PID_FILE_BYTES,
             lambda content: find_unmanaged_process(
-                settings.pid_file, content, arguments, settings.working_folder, settings.user
+                settings.pid_file, content, arguments, settings.working_directory, settings.user
             ),
         )
 
@@ -219,7 +219,7 @@ class GenericApplication(ResourceType):
         secrets = secret if isinstance(secret, list) else []
         program = Program(
             arguments=tuple(shlex.split(settings.command_line)),
-            working_folder=settings.working_folder,
+            working_folder=settings.working_directory,
             environment=dict(str(entry).split("=", 1) for entry in (*settings.environment, *secrets)),
             user=settings.user,
             log_path=settings.log,
@@ -251,7 +251,7 @@ class GenericApplication(ResourceType):
             return
         self._stopping = True
         settings = self.read_settings(Settings)
-        finish = self.context.wait_until_finished(settings.finish_limit_ms)
+        finish = self.context.wait_until_finished(settings.finish_timeout_ms)
         await wait_with_progress(
             self.context, "the program finishes its work", self._wait_while_running(program, finish)
         )

@@ -32,7 +32,7 @@ _NOT_CONFIGURED: Final = 6
 
 def _timeout_property(action: str, default_ms: int) -> PropertyDefinition:
     return ms_property(
-        f"{action}_limit_ms",
+        f"{action}_timeout_ms",
         f"longest time for a call with `{action}`; after it, the script is killed, and the call has failed",
         default=default_ms,
         minimum=100,
@@ -79,9 +79,9 @@ class Settings(msgspec.Struct, frozen=True):
     script: str
     user: str
     environment: list[str]
-    start_limit_ms: int
-    stop_limit_ms: int
-    status_limit_ms: int
+    start_timeout_ms: int
+    stop_timeout_ms: int
+    status_timeout_ms: int
 
 
 class GenericScript(SandboxedService):
@@ -107,9 +107,9 @@ class GenericScript(SandboxedService):
         assert self._sandbox is not None
         try:
             if not self._stopped:
-                await self._call("stop", settings.stop_limit_ms)
+                await self._call("stop", settings.stop_timeout_ms)
             self._stopped = False
-            start = await self._call("start", settings.start_limit_ms)
+            start = await self._call("start", settings.start_timeout_ms)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
         self._left_processes = self._sandbox.running
@@ -117,7 +117,7 @@ class GenericScript(SandboxedService):
             raise CannotComeOnlineHere(_failure("start", start))
         if start.exit_code != 0:
             raise ResourceFailed(_failure("start", start))
-        status = await self._call("status", settings.status_limit_ms)
+        status = await self._call("status", settings.status_timeout_ms)
         if status.exit_code != 0:
             raise ResourceFailed(f"{_failure('status', status)}, although start had succeeded")
         await self._daemons.check(self._sandbox)
@@ -129,7 +129,7 @@ class GenericScript(SandboxedService):
             return
         self._left_processes = False
         try:
-            stop = await self._call("stop", self.read_settings(Settings).stop_limit_ms)
+            stop = await self._call("stop", self.read_settings(Settings).stop_timeout_ms)
         except CannotStart as problem:
             if self._sandbox.running:
                 raise ResourceFailed(str(problem)) from problem
@@ -146,7 +146,7 @@ class GenericScript(SandboxedService):
         if self._sandbox is None:
             return False
         try:
-            status = await self._call("status", self.read_settings(Settings).status_limit_ms)
+            status = await self._call("status", self.read_settings(Settings).status_timeout_ms)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
         if status.exit_code != 0:
@@ -160,7 +160,7 @@ class GenericScript(SandboxedService):
         if self._sandbox is not None and self._daemons.escaped_daemon:
             self._daemons.escaped_daemon = ""
             with contextlib.suppress(FacilityError):  # the next start calls `stop`, too
-                await self._call("stop", self.read_settings(Settings).stop_limit_ms)
+                await self._call("stop", self.read_settings(Settings).stop_timeout_ms)
         await super().terminate()
 
     async def _call(self, action: str, timeout_ms: int) -> CallEnd:

@@ -38,7 +38,7 @@ from quorate.sdk.resource_type import (
 
 NODE_CHECK_PROBE_TIMEOUT_MS: Final = 300
 """The maximum duration of the duplicate address probe in `check_node`."""
-ARP_MODE_CONDITION: Final = ("way", ("arp",))
+ARP_MODE_CONDITION: Final = ("mode", ("arp",))
 
 MANIFEST: Final = Manifest(
     name="ip_address",
@@ -47,7 +47,7 @@ MANIFEST: Final = Manifest(
     resource_class=ResourceClass.NETWORK,
     handle_kinds=("address",),
     can_have_copies=True,
-    copies_require=(("way", ("routed",)),),
+    copies_require=(("mode", ("routed",)),),
     can_be_suspended=True,
     separate_monitor=False,
     can_adopt=True,
@@ -62,7 +62,7 @@ MANIFEST: Final = Manifest(
             words="IPv4 or IPv6 address, such as 192.0.2.10 or 192.0.2.10/24",
         ),
         PropertyDefinition(
-            name="way",
+            name="mode",
             kind=PropertyKind.STRING,
             choices=("arp", "routed"),
             default="arp",
@@ -105,7 +105,7 @@ MANIFEST: Final = Manifest(
             maximum=60_000,
         ),
         ms_property(
-            "probe_limit_ms",
+            "probe_timeout_ms",
             "how long to check if the address is already in use; 0: no check",
             default=100,
             maximum=10_000,
@@ -129,13 +129,13 @@ class Settings(msgspec.Struct, frozen=True):
     prefix_length: int
     network: str
     interface_wait_ms: int
-    probe_limit_ms: int
+    probe_timeout_ms: int
     probe_fresh_ms: int
 
     @property
     def probe_enabled(self) -> bool:
         """Return True if duplicate address detection is on. Never if routed: some clouds answer every probe."""
-        return self.mode == "arp" and self.probe_limit_ms > 0
+        return self.mode == "arp" and self.probe_timeout_ms > 0
 
     def prefix_bits(self) -> int:
         """Return the prefix length, set directly or by the subnet mask, or 0 if neither is set."""
@@ -172,7 +172,7 @@ class IpAddress(ResourceType):
             return (found,)
         try:
             owner = await self.context.addresses.probe(
-                address, min(settings.probe_limit_ms, NODE_CHECK_PROBE_TIMEOUT_MS)
+                address, min(settings.probe_timeout_ms, NODE_CHECK_PROBE_TIMEOUT_MS)
             )
         except FacilityError:
             return (found,)
@@ -193,7 +193,7 @@ class IpAddress(ResourceType):
         settings = self.read_settings(Settings)
         begun = self._early_probe is not None and not self._early_probe.done()
         if self._address is None and not begun and settings.probe_enabled:
-            probe = self._probe(self._find_interface(settings), settings.probe_limit_ms)
+            probe = self._probe(self._find_interface(settings), settings.probe_timeout_ms)
             self._early_probe = start_task(probe, "early probe", raises=FacilityError)
 
     @override
@@ -232,7 +232,7 @@ class IpAddress(ResourceType):
         if settings.mode == "arp":
             self.context.addresses.announce(address)
         if self._unverified:
-            self._verification = start_task(self._verify(address, settings.probe_limit_ms), "second probe")
+            self._verification = start_task(self._verify(address, settings.probe_timeout_ms), "second probe")
 
     @override
     async def offline(self) -> None:
@@ -327,7 +327,7 @@ class IpAddress(ResourceType):
                 self._unverified = owner is not None
                 return None
         self._unverified = False
-        return (await self._probe(address, settings.probe_limit_ms))[0]
+        return (await self._probe(address, settings.probe_timeout_ms))[0]
 
     async def _verify(self, address: ServiceAddress, timeout_ms: int) -> None:
         owner, _ = await self._probe(address, timeout_ms)

@@ -80,7 +80,7 @@ MANIFEST: Final = Manifest(
             "skip if a run must never begin twice, repeat if it must be completed",
         ),
         number_property(
-            "late_limit_s",
+            "max_delay_s",
             "how late a run may begin if no node could begin it in time; of several missed runs, only the last "
             "one counts",
             unit="s",
@@ -96,7 +96,7 @@ MANIFEST: Final = Manifest(
         ),
         ENVIRONMENT_PROPERTY,
         ms_property(
-            "finish_limit_ms",
+            "finish_timeout_ms",
             "how long a run may continue when the resource stops; then the program is asked to stop",
             default=60_000,
             maximum=86_400_000,
@@ -115,10 +115,10 @@ class Settings(msgspec.Struct, frozen=True):
     command_line: str
     user: str
     after_failure: Literal["skip", "repeat"]
-    late_limit_s: int
+    max_delay_s: int
     time_zone: str
     environment: list[str]
-    finish_limit_ms: int
+    finish_timeout_ms: int
     stop_grace_ms: int
 
 
@@ -148,11 +148,11 @@ class ScheduledJob(ResourceType):
 
     @override
     async def offline(self) -> None:
-        """Let the current run finish, within `finish_limit_ms`. Start no further runs."""
+        """Let the current run finish, within `finish_timeout_ms`. Start no further runs."""
         self._stopping = True
         settings, program = self.read_settings(Settings), self._program
         if program is not None and self._scheduler is not None:
-            current_run = asyncio.wait({self._scheduler}, timeout=settings.finish_limit_ms / 1000)
+            current_run = asyncio.wait({self._scheduler}, timeout=settings.finish_timeout_ms / 1000)
             await wait_with_progress(self.context, "the current run continues", current_run)
             if not self._scheduler.done():
                 self._scheduler.cancel()  # so the run has no result, and counts as interrupted
@@ -191,7 +191,7 @@ class ScheduledJob(ResourceType):
                 history,
                 now_s,
                 repeats=settings.after_failure == "repeat",
-                max_late_s=settings.late_limit_s,
+                max_late_s=settings.max_delay_s,
             )
             wait_s = found.begin_s - now_s if found is not None else CLOCK_RECHECK_INTERVAL_S
             if found is None or wait_s > 0:

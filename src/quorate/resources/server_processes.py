@@ -53,7 +53,7 @@ class ServerKey(Value, frozen=True):
             return ServerKey(kind, str(properties["domain"]))
         if kind == "container":
             return ServerKey(kind, container_name(resource_id), "root")
-        return ServerKey(kind, str(properties["data_folder"]), str(properties["user"]))
+        return ServerKey(kind, str(properties["data_directory"]), str(properties["user"]))
 
 
 class RunningServer(LocalValue, kw_only=True):

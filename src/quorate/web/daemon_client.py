@@ -110,7 +110,7 @@ class DaemonClient:
                     if line.startswith("data:"):
                         yield decode(line.removeprefix("data:").encode(), StoreChange, "event")
         except NoResponse as problem:
-            raise RequestFailed(503, (error("service_silent", problem=problem),)) from problem
+            raise RequestFailed(503, (error("daemon_unresponsive", problem=problem),)) from problem
 
     async def sign_in(self, request: SignInRequest) -> SignInResponse:
         """Start a session. Raises RequestFailed."""
@@ -145,9 +145,9 @@ class DaemonClient:
             response = await self._http.send(request)
         except NoResponse as problem:
             if changes and problem.was_sent:
-                lost = error("answer_lost", receiver="the daemon of this node", problem=problem)
+                lost = error("response_lost", receiver="the daemon of this node", problem=problem)
                 raise RequestFailed(504, (lost,)) from problem
-            raise RequestFailed(503, (error("service_silent", problem=problem),)) from problem
+            raise RequestFailed(503, (error("daemon_unresponsive", problem=problem),)) from problem
         if response.status >= 300:
             raise RequestFailed(response.status, decode(response.content, ProblemDocument, "answer").problems)
         return response.content

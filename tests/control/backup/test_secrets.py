@@ -154,7 +154,7 @@ async def test_secrets_in_a_backup_are_restored_only_with_its_pass_phrase(world:
     await set_pin(world, "newer")
     with pytest.raises(Refused) as caught:
         await put_back(world, archive, read_keyring_text(f"{PASSPHRASE_KEY_NAME} {'b2' * 32}\n"))
-    assert "pass_phrase_wrong" in {problem.code for problem in caught.value.problems}
+    assert "passphrase_wrong" in {problem.code for problem in caught.value.problems}
     assert (await put_back(world, archive)).keys() == {"secret_kept"}
     assert await put_back(world, archive, SAVED) == {}
     assert pin(world) == "hush"

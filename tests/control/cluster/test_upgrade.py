@@ -71,7 +71,7 @@ async def test_functional_level_rises_only_if_all_nodes_are_up_with_the_new_rele
 
 async def test_status_names_a_node_that_does_not_run_the_installed_version_yet(world: NodeInMemory) -> None:
     await world.put((keys.node_status_key(2, "software"), SoftwareInfo(version="0.1", installed_version="0.2")))
-    (found,) = (one for one in cluster_status(world).problems if one.code == "node_runs_former_version")
+    (found,) = (one for one in cluster_status(world).problems if one.code == "node_runs_previous_version")
     assert found.remedy == "use 0.2, while all groups keep running: quorate node upgrade node2 --wait"
 
 

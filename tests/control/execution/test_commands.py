@@ -366,7 +366,7 @@ async def test_node_stop_warns_if_the_database_would_lose_its_majority(world: No
     for node in (2, 3):
         await world.put((f"{keys.INTENT_NODE}{node}", NodeIntent()))
     (lost,) = (await run(world, lambda v, o: nodes.stop_node(v, "node3", o))).warnings  # node2 lost power
-    assert lost.code == "stop_ends_all_groups"
+    assert lost.code == "stop_stops_all_groups"
     assert "the groups on the other nodes stop, too" in lost.what
 
 

@@ -47,9 +47,9 @@ async def test_request_needs_a_whole_replica_and_a_running_primary(world: NodeIn
         2: ReplicaRequest(id=done.operation, number=1, rebuilds=rebuilds)
     }
     await database.reports(2, complete=False)
-    assert await codes("node2") == {"replica_gets_copy"}
+    assert await codes("node2") == {"replica_resyncing"}
     await database.reports(2, problem="no room")
-    assert await codes("node2") == {"replica_copy_fails"}
+    assert await codes("node2") == {"replica_resync_fails"}
     await database.reports(2, complete=True, problem="")
     await world.put(DOWN)
     assert await codes("node2") == {"replica_node_down"}

@@ -294,13 +294,13 @@ async def test_history_refuses_a_revision_that_it_no_longer_keeps(world: NodeInM
     await make_group(world)
     await world.put((keys.HISTORY_PRUNE_POINT, HistoryPrunePoint(revision=3)))
     assert (await diff_revisions(world, "3", "", "")).objects
-    for word, code in (("2", "history_forgotten"), ("99999", "revision_unknown"), ("", "history_start_missing")):
+    for word, code in (("2", "history_compacted"), ("99999", "revision_unknown"), ("", "history_start_missing")):
         with pytest.raises(Refused) as caught:
             await diff_revisions(world, word, "", "")
         assert [problem.code for problem in caught.value.problems] == [code]
     with pytest.raises(Refused) as caught:
         await show_change(world, "2")
-    assert caught.value.problems[0].code == "history_forgotten"
+    assert caught.value.problems[0].code == "history_compacted"
 
 
 def test_history_compresses_many_values_and_leaves_out_too_many() -> None:

@@ -69,7 +69,7 @@ async def test_machine_that_was_set_back_is_told_its_version_and_not_to_check_it
 async def test_next_node_is_upgraded_only_after_the_member_of_the_previous_one_works_again(world: NodeInMemory) -> None:
     newer = replace(OLD, installed="3.5.30")
     await report(world, 1, newer)
-    assert remedies(world)["member_runs_former_etcd"].endswith("quorate node upgrade node1 --wait")
+    assert remedies(world)["member_runs_previous_etcd"].endswith("quorate node upgrade node1 --wait")
     await run(world, lambda view, at: upgrade_node(view, "node1", at))
     await run(world, lambda view, at: upgrade_node(view, "node2", at))
     request = pending_upgrade(world.view, 1)
@@ -77,4 +77,4 @@ async def test_next_node_is_upgraded_only_after_the_member_of_the_previous_one_w
     assert (next_node_to_upgrade(world.view), until_node_upgraded(1)(world.view)) == (0, "pending")
     await report(world, 1, replace(newer, running="3.5.30"), request)
     assert (next_node_to_upgrade(world.view), until_node_upgraded(1)(world.view)) == (2, "done")
-    assert "member_runs_former_etcd" not in remedies(world)
+    assert "member_runs_previous_etcd" not in remedies(world)

@@ -96,7 +96,7 @@ async def test_previous_witness_host_gets_no_new_keys(world: NodeInMemory) -> No
     await world.put((keys.SPEC_QUORUM, replace(leaving, votes=0, member="")))
     with pytest.raises(Refused, match="is not the witness host of this cluster"):
         await keys_for(world, "hash")
-    assert await refusal(world, request) == ["token_of_former_witness"], "nor by its former token"
+    assert await refusal(world, request) == ["token_of_previous_witness"], "nor by its former token"
 
 
 async def test_witness_host_is_replaced_if_another_machine_joins_with_its_address(world: NodeInMemory) -> None:

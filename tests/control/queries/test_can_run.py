@@ -87,7 +87,7 @@ async def test_only_possible_owners_that_are_up_are_asked_and_never_get_secrets(
     question, asked = build_preflight_request(world, ResourcePreflightRequest(type=PROGRAM.type, properties=secret))
     assert [node.name for node in asked] == ["node1", "node3"]
     assert "secret_environment" not in question.properties
-    assert question.properties["working_folder"] == "/", "the type gets its defaults"
+    assert question.properties["working_directory"] == "/", "the type gets its defaults"
     chosen = ResourcePreflightRequest(type=PROGRAM.type, properties=secret, possible_owners=("node2", "node3"))
     assert [node.name for node in build_preflight_request(world, chosen)[1]] == ["node3"]
     with pytest.raises(Refused, match="no node"):

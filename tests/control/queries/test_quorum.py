@@ -281,7 +281,7 @@ def test_node_that_has_never_reached_the_database_reports_this_from_its_start() 
     alone = store_outage_problem(1.0, lease_over=True, has_responded=False)
     assert runs is not None
     assert alone is not None
-    assert (runs.code, alone.code) == ("database_unread", "database_unread_and_no_lease")
+    assert (runs.code, alone.code) == ("store_unread", "store_unread_and_no_lease")
     assert "has not responded to this node since its start 1 s ago" in runs.what
     assert "lease" not in runs.what
     assert alone.what.endswith("The node has no lease: it runs no resources until the cluster database responds")
@@ -301,7 +301,7 @@ async def test_node_stop_warns_of_a_lost_majority_if_the_quorum_resource_does_no
         )
     )
     await two.put((keys.INTENT_NODE + "2", NodeIntent()))
-    assert await warned() == ["stop_ends_all_groups"]
+    assert await warned() == ["stop_stops_all_groups"]
 
 
 async def test_forced_quorum_ends_when_the_lost_nodes_are_evicted(tmp_path: Path) -> None:

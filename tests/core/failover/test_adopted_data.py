@@ -136,7 +136,7 @@ def test_adoption_is_refused_while_a_primary_may_run() -> None:
     cluster.down(3)
     cluster.down(1)
     cluster.set_online(False)
-    assert cluster.refusals("n2") == ["former_primary_may_run"]
+    assert cluster.refusals("n2") == ["previous_primary_may_run"]
     cluster.confirm_off("n1")
     assert cluster.refusals("n3") == ["node_down"]
     cluster.adopt("n2")

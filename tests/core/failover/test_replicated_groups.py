@@ -292,7 +292,7 @@ def test_accepted_loss_is_refused_until_the_previous_primary_has_certainly_ended
     cluster = without_two_nodes()
     with pytest.raises(Refused) as refused:
         cluster.accept_loss()
-    assert [problem.code for problem in refused.value.problems] == ["former_primary_may_run"]
+    assert [problem.code for problem in refused.value.problems] == ["previous_primary_may_run"]
     assert "quorate node confirm-off n1" in refused.value.problems[0].remedy
     cluster.confirm_off("n1")
     cluster.accept_loss()
@@ -497,7 +497,7 @@ def test_proof_must_be_about_the_previous_primary_and_not_about_a_later_owner() 
     assert (now.phase, now.owner != 1) == ("choose", True)
     with pytest.raises(Refused) as refused:
         cluster.accept_loss()
-    assert [problem.code for problem in refused.value.problems] == ["former_primary_may_run"]
+    assert [problem.code for problem in refused.value.problems] == ["previous_primary_may_run"]
 
 
 def test_planned_move_waits_until_the_replica_has_caught_up() -> None:

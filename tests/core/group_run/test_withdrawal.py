@@ -25,7 +25,7 @@ class Anycast:
         self.cluster, self.view = self.stage.cluster, self.stage.cluster.view
         self.stage.nodes("3")
         self.stage.new_check("gateway")
-        self.stage.group("dns", f"copies=all needs_checks=gateway with {order}")
+        self.stage.group("dns", f"instances=all needs_checks=gateway with {order}")
         self.change("address", type=kind, properties={"address": "192.0.2.53"})
         self.change("server", health_check=f"http://{asks}/")
         for node in (1, 2, 3):

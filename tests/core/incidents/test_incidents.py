@@ -162,7 +162,7 @@ def test_silence_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_node
         )
         seen.see(80.5, [keys.node_status_key(node, "lapses")])
     assert seen.one().summary.startswith("all networks were down for 71.0 s; group g is online on node ")
-    assert (60_000, "n2", "kills group g: it was suspended for 60 s, which is its suspend_limit_s") in told(seen.one())
+    assert (60_000, "n2", "kills group g: it was suspended for 60 s, which is its suspend_timeout_s") in told(seen.one())
 
 
 def test_suspicions_that_reach_the_database_late_belong_to_the_suspension_of_the_last_node() -> None:

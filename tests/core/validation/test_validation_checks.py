@@ -121,7 +121,7 @@ def test_blocked_port_is_an_error_only_if_no_other_network_connects_the_machines
 def test_network_that_carries_nothing_is_reported_once() -> None:
     silent: dict[str, object] = {"received": 0, "round_trip_us": -1, "blocked_ports": ("7401/udp", "7400/tcp")}
     codes = {code for _, code, _ in found(report(paths={key: silent for key in PATHS if key[2] == NETWORKS[1]}))}
-    assert codes == {"validation_network_silent", "validation_one_network"}
+    assert codes == {"validation_network_down", "validation_one_network"}
     codes = {code for _, code, _ in found(report(paths=dict.fromkeys(PATHS, silent)))}
     assert codes == {"validation_no_common_network", "validation_ports_blocked"}
 
@@ -149,7 +149,7 @@ def test_lock_that_keeps_another_machine_out_is_no_problem_and_every_other_outco
     locks = {"n2": {"/shared": "taken"}, "n3": {"/shared": "other_folder"}}
     assert found(report(locks=locks)) == {
         ("error", "validation_lock_not_shared", "node.n2"),
-        ("error", "validation_folder_not_shared", "node.n3"),
+        ("error", "validation_directory_not_shared", "node.n3"),
     }
 
 

@@ -29,8 +29,8 @@ TIMEOUT_S: Final = 60.0
 
 def postgresql(node: int, directory: Path, **properties: PropertyValue) -> Postgresql:
     given: dict[str, PropertyValue] = {
-        "data_folder": str(directory / f"n{node}"),
-        "program_folder": PROGRAM_DIRECTORY,
+        "data_directory": str(directory / f"n{node}"),
+        "bin_directory": PROGRAM_DIRECTORY,
         "port": PORT,
         "listen_addresses": [f"127.0.0.{node}"],
         "access": ["host all all 127.0.0.0/8 trust"],

@@ -34,7 +34,7 @@ TIMEOUT_S: Final = 60.0
 
 def redis(node: int, directory: Path, **properties: PropertyValue) -> Redis:
     given: dict[str, PropertyValue] = {
-        "data_folder": str(directory / f"n{node}"),
+        "data_directory": str(directory / f"n{node}"),
         "port": PORT,
         "listen_addresses": [f"127.0.0.{node}"],
         "settings": ["maxmemory=64mb"],

@@ -49,7 +49,7 @@ class WrittenDisk:
             machines.run(number, "cat >/usr/local/lib/writer.py; sync", text=WRITER)
         machines.quorate("cluster", "set", "quarantine_threshold=0")  # the same nodes fail again and again
         machines.quorate("group", "create", "files", "--set", "failover_threshold=1000")
-        given = (f"device={device}", "file_system=ext4", "copy_rate_mib=12", *settings)
+        given = (f"device={device}", "file_system=ext4", "resync_rate_mib=12", *settings)
         for name, kind, needs, values in (
             ("disk", "Replicated Disk", OWNERS, given),
             ("data", "File System", ("--depends-on", "[disk]"), ("device=/dev/drbd0", "mount_point=/srv/data")),

@@ -38,4 +38,4 @@ _CHOSEN: Final = os.environ.get("QUORATE_TEST_POSTGRESQL", "")
 PROGRAMS: Final = programs_of(_CHOSEN) if _CHOSEN else _of_this_machine()
 VERSION: Final = _version_in(PROGRAMS) or "0"
 PROGRAM_DIRECTORY: Final = str(PROGRAMS) if _CHOSEN else ""
-"""The value of the property `program_folder` with which a new database gets this version."""
+"""The value of the property `bin_directory` with which a new database gets this version."""

@@ -131,8 +131,8 @@ class SimCluster:
             node for n, node in self.nodes.items() if node.powered and (n in up or not quarantine_of(view, n, wall_s))
         ]
 
-    def suspend_limit_s(self, group: str) -> int:
-        """Return the property `suspend_limit_s` of a group."""
+    def suspend_timeout_s(self, group: str) -> int:
+        """Return the property `suspend_timeout_s` of a group."""
         limits = self.options.suspend_limits_s
         return limits[(int(group.removeprefix("g").partition("@")[0]) - 1) % len(limits)]
 
@@ -171,7 +171,7 @@ class SimCluster:
                 preferred_owners=preferred,
                 auto_failback_type=g % 2,
                 required_proof=self.options.required_proof,
-                suspend_limit_s=self.suspend_limit_s(group),
+                suspend_timeout_s=self.suspend_timeout_s(group),
                 anti_affinity_class_names=("rivals",) if group in self.checker.rivals else (),
                 anti_affinity_enforced=group == "g1" and group in self.checker.rivals,
             )
@@ -200,8 +200,8 @@ class SimCluster:
         """Return the records of group g9, and plan the changes of its number of copies."""
 
         def spec(copies: int) -> Put:
-            proof, timeout_s = self.options.required_proof, self.suspend_limit_s("g9")
-            made = GroupSpec(id="g9", name="g9", instances=copies, required_proof=proof, suspend_limit_s=timeout_s)
+            proof, timeout_s = self.options.required_proof, self.suspend_timeout_s("g9")
+            made = GroupSpec(id="g9", name="g9", instances=copies, required_proof=proof, suspend_timeout_s=timeout_s)
             return Put(keys.SPEC_GROUP + "g9", encode(made))
 
         def change(copies: int) -> None:
@@ -233,7 +233,7 @@ class SimCluster:
     def _killed(self, node: SimNode, group: str) -> None:
         """Check that a short silence of all networks kills no group that allows a suspension (promise 3)."""
         allows = self.options.can_suspend and self.options.required_proof == "lease"
-        if allows and self.troubles.must_go_on(self.suspend_limit_s(group)):
+        if allows and self.troubles.must_go_on(self.suspend_timeout_s(group)):
             self.checker.needless.append(f"node {node.number} killed group {group} at {self.now:.3f} s after a silence")
 
     def stopped(self, node: SimNode, group: str) -> None:

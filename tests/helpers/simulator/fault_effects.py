@@ -66,9 +66,9 @@ class Troubles:
         """Return True if a fault affects the node, or affected it a short time ago."""
         return self._timeline.now < self._affected_until[node]
 
-    def must_go_on(self, suspend_limit_s: float) -> bool:
+    def must_go_on(self, suspend_timeout_s: float) -> bool:
         """Return True if the only fault is a silence of all networks, which a group with this limit must survive."""
-        return self._silence_s is not None and self._silence_s + self._timings.takeover_bound_s < suspend_limit_s
+        return self._silence_s is not None and self._silence_s + self._timings.takeover_bound_s < suspend_timeout_s
 
     def had_failed(self, group: str, node: int) -> bool:
         """Return True if a resource of the group failed on `node` within the last seconds."""

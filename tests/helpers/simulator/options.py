@@ -82,7 +82,7 @@ class Chaos(LocalValue):
     """
 
     loss: float = 0.0
-    answer_lost: float = 0.0
+    response_lost: float = 0.0
     executed_late: float = 0.0
     late_s: float = 4.0
     """The longest delay in seconds until a late request is executed."""
@@ -158,7 +158,7 @@ class Options(LocalValue):
     can_suspend: bool = True
     """False if the machines cannot freeze processes, so that each node ends its resources with its lease."""
     suspend_limits_s: tuple[int, ...] = (60,)
-    """The property `suspend_limit_s` of the groups, in turn."""
+    """The property `suspend_timeout_s` of the groups, in turn."""
     longest_lease: LeaseTimes | None = None
     """The longest times that a fault of the kind `change_lease` sets; None if there is no such fault."""
     first_at_s: tuple[float, ...] = ()

@@ -133,7 +133,7 @@ def draw(
         channel_delay_s=chance.choice((0.0005, 0.002, 0.02)),
         chaos=Chaos(
             loss=chance.choice((0.0, 0.0, 0.02, 0.1)),
-            answer_lost=chaos * chance.uniform(minimum, 1.0),
+            response_lost=chaos * chance.uniform(minimum, 1.0),
             executed_late=chaos * chance.uniform(minimum, 1.0),
             ending_slow=chance.choice((0.0, 0.2)),
             ending_fails=chance.choice((0.0, 0.2)),

@@ -186,7 +186,7 @@ class SimStore:
         self._later(node, delay, lambda: made(None, sure=sure))
 
     def _answer(self, node: int, result: StoreSnapshot | CommitResult, made: Made, timeout_s: float) -> None:
-        if self._timeline.chance.random() < self._chaos().answer_lost:
+        if self._timeline.chance.random() < self._chaos().response_lost:
             self._timeline.counts[(8, "answer lost")] += 1
             self._fail(node, timeout_s, made)
         else:

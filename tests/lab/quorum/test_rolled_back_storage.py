@@ -64,7 +64,7 @@ def test_node_with_newer_data_reports_that_the_quorum_storage_went_back(two: Sce
     two.wait_until("node2 goes on with what is there", lambda: voters_up(two) == 2, 40.0)
     assert "acknowledged-11" not in str(two.cli_json("group", "list"))
     two.lab.power_on(1, CLI_ARGV)
-    two.wait_until("node1 has kept its copy", lambda: "database_went_back" in codes(two, 1), 60.0)
+    two.wait_until("node1 has kept its copy", lambda: "store_went_back" in codes(two, 1), 60.0)
     kept = next(seen_from_here(two.lab, 1).glob("copy-r*.tar"))
     told = two.cli(1, "cluster", "restore", f"/var/lib/quorate/{kept.name}", "--dry-run", "--force")
     assert "acknowledged-11" in told

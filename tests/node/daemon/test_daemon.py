@@ -68,7 +68,7 @@ async def test_status_shows_problems_with_the_certificates_of_authorities_and_wi
     formed = WatchEvent(keys.SPEC_CLUSTER, encode(service.context.saved_cluster.cluster), 2)
     service.context.view.apply(StorePosition(1, 2), [formed])
     shown = {problem.code for problem in cluster_status(service._api._api).problems}
-    assert {"authorities_expire", "witness_certificate_expires"} <= shown
+    assert {"ca_certificates_expire", "witness_certificate_expires"} <= shown
     await service.context.etcd_client.aclose()
 
 

@@ -240,7 +240,7 @@ async def test_node_warns_before_the_authorities_expire_until_their_keys_are_rep
         certificate = CertificateRenewalTask(nodes.contexts[1], lambda: None)
         await certificate.check()
         assert certificate.problem is not None
-        assert certificate.problem.code == "authorities_expire"
+        assert certificate.problem.code == "ca_certificates_expire"
         assert certificate.problem.remedy.endswith(": quorate cluster replace-keys --wait")
         await execute(world, start_key_rotation, new_change_context(world, "ann", ""))
         await nodes.run()

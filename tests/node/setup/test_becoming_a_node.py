@@ -136,7 +136,7 @@ def test_cluster_create_refuses_a_state_directory_that_contains_files(tmp_path: 
     file_paths = FilePaths(tmp_path / "machine")
     file_paths.state.mkdir(parents=True)
     (file_paths.state / "precious").write_text("data")
-    assert refused(lambda: create_cluster(file_paths, new_cluster())) == {"state_folder_in_use"}
+    assert refused(lambda: create_cluster(file_paths, new_cluster())) == {"state_directory_in_use"}
     assert contents(file_paths.root) == ["var/lib/quorate/precious"]
 
 
@@ -189,7 +189,7 @@ def test_new_node_is_taken_back_if_its_identity_may_not_last(
     with pytest.raises(Refused) as caught:
         create_cluster(file_paths, new_cluster())
     (problem,) = caught.value.problems
-    assert problem.code == ("state_folder_unusable" if writable else "node_partly_installed")
+    assert problem.code == ("state_directory_unusable" if writable else "node_partly_installed")
     assert ("nothing was changed" in problem.remedy, "node cleanup" in problem.remedy) == (writable, not writable)
     assert (contents(file_paths.root) == []) == writable
 
@@ -446,7 +446,7 @@ async def test_witness_host_refuses_a_cluster_with_an_unsafe_id_name_or_profile(
 
     with pytest.raises(Refused) as caught:
         join_as_witness(FilePaths(running.root / "third"), await running.token(), "third", "127.0.0.1", None, answers)
-    assert [problem.code for problem in caught.value.problems] == ["witness_answer_invalid"]
+    assert [problem.code for problem in caught.value.problems] == ["witness_response_invalid"]
     assert not list(running.root.rglob("witness.json"))
 
 

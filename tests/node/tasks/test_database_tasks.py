@@ -80,7 +80,7 @@ async def test_old_changes_are_removed_from_the_history_with_their_previous_valu
     assert len(values.items) == 4
     with pytest.raises(Refused) as caught:
         await diff_revisions(world, "3", "", "")
-    assert caught.value.problems[0].code == "history_forgotten"
+    assert caught.value.problems[0].code == "history_compacted"
     assert (await diff_revisions(world, str(left.changes[-1].revision), "", "")).objects
     before = world.engine.engine.revision
     await pruner.check()
@@ -133,8 +133,8 @@ async def test_scheduled_backups_are_made_on_time_and_only_the_newest_are_kept(
     foreign.write_text("kept")
     with pytest.raises(Refused) as caught:
         await set_cluster(world, backup_interval_min=60)
-    assert caught.value.problems[0].code == "backup_without_folder"
-    await set_cluster(world, backup_interval_min=60, backup_folder=str(directory), backup_keep=2)
+    assert caught.value.problems[0].code == "backup_without_directory"
+    await set_cluster(world, backup_interval_min=60, backup_directory=str(directory), backup_keep=2)
     await backups(world, leads=False).check()
     keeper = backups(world)
     for _ in range(4):
@@ -158,7 +158,7 @@ async def test_scheduled_backups_are_made_on_time_and_only_the_newest_are_kept(
 
 async def test_failed_scheduled_backup_is_reported_and_retried(world: NodeInMemory, tmp_path: Path) -> None:
     directory = tmp_path / "later"
-    await set_cluster(world, backup_interval_min=60, backup_folder=str(directory))
+    await set_cluster(world, backup_interval_min=60, backup_directory=str(directory))
     keeper = backups(world)
     for _ in range(2):
         await keeper.check()
@@ -181,7 +181,7 @@ async def test_full_database_delays_the_record_of_a_backup_but_no_old_backup_is_
 ) -> None:
     directory = tmp_path / "backups"
     directory.mkdir()
-    await set_cluster(world, backup_interval_min=60, backup_folder=str(directory), backup_keep=2)
+    await set_cluster(world, backup_interval_min=60, backup_directory=str(directory), backup_keep=2)
     keeper = backups(world)
     await keeper.check()
     await world.caught_up()
@@ -271,7 +271,7 @@ async def test_local_copy_that_is_newer_than_the_database_is_kept_and_reported(
     await keeper.check()
     kept = path.parent / f"copy-r{later.generation}.{later.revision}.tar"
     assert keeper.rollback_problem is not None
-    assert (keeper.rollback_problem.code, str(kept) in keeper.rollback_problem.remedy) == ("database_went_back", True)
+    assert (keeper.rollback_problem.code, str(kept) in keeper.rollback_problem.remedy) == ("store_went_back", True)
     assert read_archive(kept.read_bytes(), "it").manifest == later
     assert read_archive(path.read_bytes(), "it").manifest.revision == previous.manifest.revision
     again = copies(world, tmp_path)
@@ -301,7 +301,7 @@ async def test_local_copy_is_kept_if_the_database_continued_from_older_data(
     assert await keeper.is_ahead(), "so the member of this node does not start"
     await keeper.check()
     assert keeper.rollback_problem is not None
-    assert keeper.rollback_problem.code == "database_went_back"
+    assert keeper.rollback_problem.code == "store_went_back"
     assert not await keeper.is_ahead(), "the new copy is of the present database"
 
 
@@ -328,7 +328,7 @@ async def test_local_copy_that_cannot_be_written_is_reported_until_it_is_written
     path.parent.rmdir()
     await keeper.check()
     assert keeper.problem is not None
-    assert (keeper.problem.code, keeper.problem.where) == ("copy_not_written", str(path))
+    assert (keeper.problem.code, keeper.problem.where) == ("snapshot_not_written", str(path))
     path.parent.mkdir()
     await keeper.check()
     assert keeper.problem is None

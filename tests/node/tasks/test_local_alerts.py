@@ -62,7 +62,7 @@ class Node:
             self.context,
             self.world.alert_sender,
             self.world.entropy,
-            causes=lambda: [error("database_silent", age=30, steps="start node2")],
+            causes=lambda: [error("store_unresponsive", age=30, steps="start node2")],
             cannot_record=lambda: self.cannot_record,
             is_stopping=lambda: self.is_stopping,
             started_s=self.started_s,

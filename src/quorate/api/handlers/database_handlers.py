@@ -34,7 +34,7 @@ async def start_or_poll_database_job(call: ApiCall[DatabaseJobRequest]) -> Datab
     data, timeline = data_lineage(context.view, spec)
     others = (known.record for known in context.view.resources.values() if known.record.id != spec.id)
     directories = tuple(
-        str(effective_values(one.properties, str(context.node)).get("data_folder", POSTGRESQL_DATA_DIRECTORY))
+        str(effective_values(one.properties, str(context.node)).get("data_directory", POSTGRESQL_DATA_DIRECTORY))
         for one in others
         if one.type == spec.type
     )

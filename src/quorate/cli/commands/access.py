@@ -43,7 +43,7 @@ def user() -> None:
 )
 @click.option(
     "--directory",
-    "folder",
+    "directory",
     default="",
     callback=reject_empty,
     metavar="DIR",
@@ -85,7 +85,7 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
         write_context_files(opened, profile)
     if session.as_json:
         return session.print_json(
-            {"name": name, "role": role, "expires_at": issued.expires_at, "folder": str(directory_path)}
+            {"name": name, "role": role, "expires_at": issued.expires_at, "directory": str(directory_path)}
         )
     from quorate.output.times import format_utc_time
 

@@ -140,7 +140,7 @@ def _restore_secret_values(
             value = None
             if keys is backup_keys:
                 secret_name = describe_secret(holder, name)
-                problems.append(error("pass_phrase_wrong", where=holder.name, secret=secret_name, problem=problem))
+                problems.append(error("passphrase_wrong", where=holder.name, secret=secret_name, problem=problem))
         if value is None:
             made[name] = now or Secret(set_by=secret.set_by)
             problems += _unrestored_secret_warnings(view, holder, name, secret, now)

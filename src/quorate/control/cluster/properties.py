@@ -143,7 +143,7 @@ def _upgrade_problems(view: ClusterView, target: int) -> list[Problem]:
         elif software.release < target:
             found.append(
                 error(
-                    "node_of_former_release",
+                    "node_of_previous_release",
                     where=f"node.{name}",
                     node=name,
                     release=software.release,

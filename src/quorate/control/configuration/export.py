@@ -193,7 +193,7 @@ def non_default_settings(
     """Return the settings of a record that differ from their defaults. `defaults` replaces some of the defaults."""
     special = defaults or {}
     values = to_property_values(record, definitions)
-    values |= {"copies": "all"} if values.get("copies") == ALL_INSTANCES else {}
+    values |= {"instances": "all"} if values.get("instances") == ALL_INSTANCES else {}
     return {d.name: values[d.name] for d in definitions if values[d.name] != special.get(d.name, d.default)}
 
 

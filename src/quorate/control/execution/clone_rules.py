@@ -29,7 +29,7 @@ def clone_problems(view: ClusterView, writes: Sequence[Write], types: TypeCatalo
     of_groups = [one for one in writes if one.key.startswith(keys.SPEC_GROUP)]
     specs = (decode(one.value, GroupSpec, one.key) for one in of_groups if isinstance(one, Put))
     if not of_groups or not (
-        view.cloned_groups or view.clone_dependents or any(one.is_cloned or one.needs_copy_of for one in specs)
+        view.cloned_groups or view.clone_dependents or any(one.is_cloned or one.needs_instance_of for one in specs)
     ):
         return []
     changed = view.copy_with_writes((one.key, one.value if isinstance(one, Put) else None) for one in writes)
@@ -42,25 +42,25 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
         for spec in view.resources_of.get(group.id, {}).values():
             if not can_be_cloned(spec):
                 name, why = view.full_name(spec), _why_not_clonable(spec, types)
-                yield error("cannot_have_copies", where=f"resource.{name}", resource=name, why=why, group=group.name)
+                yield error("cannot_be_cloned", where=f"resource.{name}", resource=name, why=why, group=group.name)
     yield from _health_check_problems(view)
     known = ", ".join(sorted(group.name for group in view.cloned_groups.values())) or "there is none yet"
     for group in view.clone_dependents.values():
-        for name in group.needs_copy_of:
+        for name in group.needs_instance_of:
             if name.casefold() not in view.cloned_groups:
                 exists = view.find(view.stored_groups, name) is not None
                 why = "that group would run only once" if exists else "there would be no such group"
-                where = f"group.{group.name}.needs_copy_of"
+                where = f"group.{group.name}.needs_instance_of"
                 yield error(
-                    "needed_group_without_copies", where=where, group=group.name, needed=name, why=why, known=known
+                    "needed_group_not_cloned", where=where, group=group.name, needed=name, why=why, known=known
                 )
     needs = {
-        group.name.casefold(): list(map(str.casefold, group.needs_copy_of)) for group in view.clone_dependents.values()
+        group.name.casefold(): list(map(str.casefold, group.needs_instance_of)) for group in view.clone_dependents.values()
     }
     try:
         TopologicalSorter(needs).prepare()
     except CycleError as cycle:
-        yield error("copies_need_each_other", where="needs_copy_of", circle=" → ".join(reversed(cycle.args[1])))
+        yield error("clones_need_each_other", where="needs_instance_of", circle=" → ".join(reversed(cycle.args[1])))
 
 
 def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
@@ -74,7 +74,7 @@ def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
             )
             if is_single and (address := other.properties.get("address")) in addresses:
                 name = view.full_name(spec)
-                yield error("copies_check_one_node", where=f"resource.{name}", resource=name, address=address)
+                yield error("health_check_names_one_node", where=f"resource.{name}", resource=name, address=address)
 
 
 def _why_not_clonable(spec: ResourceSpec, types: TypeCatalogue) -> str:

@@ -40,7 +40,7 @@ def find_group(view: ClusterView, name: str, problems: list[Problem], where: str
     found = view.stored_groups.get(name)
     spec = found.record if found else view.find(view.stored_groups, name)
     if spec is None and (instance := parse_instance_name(view, name)) is not None:
-        problems.append(error("name_of_a_copy", where=where, name=name, stored=instance[0].name))
+        problems.append(error("name_of_an_instance", where=where, name=name, stored=instance[0].name))
     elif (
         spec is None and (group := view.cloned_groups.get(name.partition(INSTANCE_SEPARATOR)[0].casefold())) is not None
     ):
@@ -65,7 +65,7 @@ def find_group_or_instance(view: ClusterView, name: str, problems: list[Problem]
         return find_group(view, name, problems)
     group, node = instance
     if (known := view.groups.get(instance_id(group.id, node.node))) is None:
-        problems.append(error("copy_does_not_run", where="group", group=group.name, node=node.name))
+        problems.append(error("instance_does_not_run", where="group", group=group.name, node=node.name))
     return known.record if known is not None else None
 
 
@@ -89,7 +89,7 @@ def find_resource(
         return known.record
     group_name, has_group, own = name.rpartition("/")
     if (instance := parse_instance_name(view, group_name)) is not None:
-        problems.append(error("name_of_a_copy", where=where, name=name, stored=f"{instance[0].name}/{own}"))
+        problems.append(error("name_of_an_instance", where=where, name=name, stored=f"{instance[0].name}/{own}"))
         return None
     specs = [known.record for known in view.stored_resources.values()]
     found = [spec for spec in specs if spec.name.casefold() == own.casefold()]

@@ -61,7 +61,7 @@ def adopt_data(
         problems.append(error("adoption_while_running", where="group", group=group.name))
     for needed in unfenced_primaries(view, group.id):
         previous = node_name(view, needed.node)
-        problems.append(error("former_primary_may_run", where="group", group=group.name, node=previous))
+        problems.append(error("previous_primary_may_run", where="group", group=group.name, node=previous))
     if node is None or problems:
         raise Refused(problems)
     known, place = view.replication.get(spec.id), keys.REPLICATION + spec.id

@@ -33,7 +33,7 @@ def start_instance(
         steps = "; ".join(steps_to_make_nodes_eligible(PlacementState(view), group, [why])) or "remove this cause first"
         reason = format_reason(view, why)
         raise Refused(
-            [error("copy_cannot_start", where="group", group=group.name, node=node.name, reason=reason, steps=steps)]
+            [error("instance_cannot_start", where="group", group=group.name, node=node.name, reason=reason, steps=steps)]
         )
     if not is_desired_online(intent):
         intent = replace(intent, persistent_state=True, stopped_on=tuple(sorted(view.nodes)))
@@ -75,11 +75,11 @@ def clone_dependent_problems(view: ClusterView, group: GroupSpec, name: str) -> 
     names = [
         spec.name
         for spec in view.clone_dependents.values()
-        if group.name.casefold() in map(str.casefold, spec.needs_copy_of) and is_desired_online(view.intent(spec.id))
+        if group.name.casefold() in map(str.casefold, spec.needs_instance_of) and is_desired_online(view.intent(spec.id))
     ]
     if not names:
         return []
-    return [error("copies_needed", where="group", group=name, stored=group.name, needing=join_names(sorted(names)))]
+    return [error("instances_needed", where="group", group=name, stored=group.name, needing=join_names(sorted(names)))]
 
 
 def require_single_instance(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:
@@ -87,4 +87,4 @@ def require_single_instance(view: ClusterView, about: GroupSpec | ResourceSpec) 
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
     if not is_clone_instance(group.id) and (instances := view.assigned_ids(group.id)) and group.is_cloned:
         example = view.group_name(instances[0]) + ("" if about is group else f"/{about.name}")
-        raise Refused([error("name_one_copy", where="group", group=group.name, example=example)])
+        raise Refused([error("name_one_instance", where="group", group=group.name, example=example)])

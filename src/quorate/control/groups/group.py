@@ -123,7 +123,7 @@ def change_group(
         raise Refused([error("required_proof_in_use", where=where, group=spec.name, node=node)])
     warnings = placement_warnings(view, changed)
     if changed.is_cloned != spec.is_cloned and is_desired_online(view.intent(spec.id)):
-        warnings += (warning("copies_restart_group", where="properties.copies", group=spec.name),)
+        warnings += (warning("cloning_restarts_group", where="properties.instances", group=spec.name),)
     change = Transaction(
         guards=(guard_group(view, spec.id), *_owner_guards(view, spec.id)),
         writes=(put(keys.SPEC_GROUP + spec.id, changed),),
@@ -346,7 +346,7 @@ def rename_group(
         for one in others
         if (
             changed := replace(
-                one, reads_from=renamed(one.reads_from), needs_copy_of=tuple(map(renamed, one.needs_copy_of))
+                one, reads_from=renamed(one.reads_from), needs_instance_of=tuple(map(renamed, one.needs_instance_of))
             )
         )
         != one
@@ -377,8 +377,8 @@ def _accepted_loss(
         problems.append(error("no_loss_to_accept", where="group", group=spec.name))
         return None
     if not found.positions:
-        problems.append(error("no_replica_answered", where="group", group=spec.name))
+        problems.append(error("no_replica_responded", where="group", group=spec.name))
     for needed in unfenced_primaries(view, spec.id):
         node = node_name(view, needed.node)
-        problems.append(error("former_primary_may_run", where="group", group=spec.name, node=node))
+        problems.append(error("previous_primary_may_run", where="group", group=spec.name, node=node))
     return AcceptedLoss(number=known.record.number, author=change_context.author, reason=change_context.reason)

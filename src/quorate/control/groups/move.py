@@ -40,7 +40,7 @@ def move_group(
         raise Refused(problems)
     intent, assignment = view.intent(spec.id), assignment_of(view, spec.id)
     if spec.is_cloned:
-        problems.append(error("copies_do_not_move", where="group", group=spec.name))
+        problems.append(error("instances_do_not_move", where="group", group=spec.name))
     elif assignment is None:
         problems.append(error("group_without_owner", where="group", group=spec.name))
     elif intent.move is not None or assignment.is_moving:

@@ -98,7 +98,7 @@ def _owner_problems(view: ClusterView, source: GroupSpec, target: GroupSpec) -> 
     source_assignment, target_assignment = assignment_of(view, source.id), assignment_of(view, target.id)
     for group in (source, target):
         if fencing_shortfall(view, group.id) is not None:
-            return [error("group_end_unproven", where="group", group=group.name)]
+            return [error("group_stop_unproven", where="group", group=group.name)]
     owners = {known.owner if known is not None else 0 for known in (source_assignment, target_assignment)}
     for group, known in ((source, source_assignment), (target, target_assignment)):
         if known is not None and known.is_moving:

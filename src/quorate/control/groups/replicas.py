@@ -99,8 +99,8 @@ def _unavailable_problem(
         steps = "; ".join(steps_to_bring_node_up(view, node, wall_s))
         return error("replica_node_down", where="node", group=group.name, node=replica.node, steps=steps)
     if why := _problem_of(view, group.id, node):
-        return error("replica_copy_fails", where="node", group=group.name, node=replica.node, why=why)
-    return error("replica_gets_copy", where="node", group=group.name, node=replica.node)
+        return error("replica_resync_fails", where="node", group=group.name, node=replica.node, why=why)
+    return error("replica_resyncing", where="node", group=group.name, node=replica.node)
 
 
 def replica_request_node(view: ClusterView, done: ChangeResult) -> int:
@@ -138,7 +138,7 @@ def replica_request_problem(view: ClusterView, done: ChangeResult, wall_s: float
         return error("node_without_replica", where="node", group=group.name, node=name)
     if until_replica_recovered(view, done)(view) != "failed":
         state = f"{humanize_identifier(replica.role)}: {replica.detail}".removesuffix(": ")
-        return warning("replica_request_goes_on", where="node", group=group.name, node=name, state=state)
+        return warning("replica_request_continues", where="node", group=group.name, node=name, state=state)
     why = _problem_of(view, group.id, node)
     if replica.role == "node_down" or (replica.role == "incomplete" and why):
         return _unavailable_problem(view, group, node, replica, wall_s)

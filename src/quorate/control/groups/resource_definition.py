@@ -315,10 +315,10 @@ def _port_conflicts(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -
 def _data_directory_conflicts(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
     return [
         error(
-            "data_folder_in_use",
+            "data_directory_in_use",
             where=f"properties.{one.name}",
             resource=view.full_name(other),
-            folder=directory,
+            directory=directory,
             property=one.name,
         )
         for one in manifest.properties

@@ -206,7 +206,7 @@ def _is_named(names: set[str], *recorded: str) -> bool:
 
 
 def _history_truncated_error(revision: int, floor: int) -> Problem:
-    return error("history_forgotten", where="change", revision=revision, floor=floor)
+    return error("history_compacted", where="change", revision=revision, floor=floor)
 
 
 DEFAULT_PAGE_SIZE: Final = 50

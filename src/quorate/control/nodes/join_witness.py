@@ -58,7 +58,7 @@ def enroll_witness(
     previous = view.witnesses.get(key_hash or "")
     if record.used_by:
         if previous is None or not _may_receive_keys(view, previous.record):
-            raise Refused([error("token_of_former_witness", where="token")])
+            raise Refused([error("token_of_previous_witness", where="token")])
         return no_change(result)
     author = token_creator_guards(view, record, change_context.at_s)
     problems = name_problems(request.name, "name", host=True) + _address_problems(view, request)

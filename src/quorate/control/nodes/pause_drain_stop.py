@@ -207,7 +207,7 @@ def _vote_loss_warnings(view: ClusterView, node: NodeSpec) -> tuple[Problem, ...
     if not can_renew_without_store(view, others):
         return (
             warning(
-                "stop_ends_all_groups", where="node", node=name, up=len(left), voters=len(voters), majority=majority
+                "stop_stops_all_groups", where="node", node=name, up=len(left), voters=len(voters), majority=majority
             ),
         )
     return (

@@ -70,4 +70,4 @@ def _previous_etcd_warnings(view: ClusterView, node: int) -> list[Problem]:
         return []
     verb = "upgrade" if has_majority_without(view, node) else "restart"
     where, old, new = f"node.{spec.name}", etcd.running, etcd.installed
-    return [warning("member_runs_former_etcd", where=where, node=spec.name, verb=verb, running=old, installed=new)]
+    return [warning("member_runs_previous_etcd", where=where, node=spec.name, verb=verb, running=old, installed=new)]

@@ -172,7 +172,7 @@ def _states(context: ReadContext, only_nodes: frozenset[int] | None) -> Iterator
         "quorate_cluster_resource_state", "1 for the state of the resource.", labels=("group", "resource", "state")
     )
     instances = GaugeMetricFamily(
-        "quorate_cluster_group_copies", "The number of instances that work.", labels=("group",)
+        "quorate_cluster_group_instances", "The number of instances that work.", labels=("group",)
     )
     for spec in view.cloned_groups.values() if only_nodes is None else ():
         instances.add_metric((spec.name,), len(healthy_instance_nodes(view, spec.id)))

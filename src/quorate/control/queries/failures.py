@@ -218,7 +218,7 @@ def _missing_instance_warnings(view: ClusterView, group: GroupView, wall_s: floa
     name = view.group_name(missing[0].copy) if len(missing) == 1 and missing[0].copy else group.name
     return [
         warning(
-            "copies_missing", where=f"group.{group.name}", group=group.name, place=found.location, why=why, name=name
+            "instances_missing", where=f"group.{group.name}", group=group.name, place=found.location, why=why, name=name
         )
     ]
 

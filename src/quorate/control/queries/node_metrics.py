@@ -29,7 +29,7 @@ def node_metrics(context: Context) -> Iterator[Metric]:
         "quorate_node_is_coordinator", "1 if this node is the coordinator, otherwise 0.", context.leads()
     )
     yield GaugeMetricFamily(
-        "quorate_node_replica_age_seconds",
+        "quorate_node_cache_age_seconds",
         "The time since this node last knew that its cache of the cluster database was up to date.",
         round(context.cache_age_s(), 3),
     )
@@ -78,7 +78,7 @@ def _path_metrics(context: Context) -> Iterator[Metric]:
 def _counters(context: Context) -> Iterator[Metric]:
     known, view = context.measurements, context.view
     yield _histogram(
-        "quorate_database_request_duration_seconds",
+        "quorate_store_request_duration_seconds",
         "How long the cluster database took to respond to this node.",
         "operation",
         known.store_latency,

@@ -45,7 +45,7 @@ def admission_blocked_problem(view: ClusterView, node: int) -> Problem | None:
     if node in view.unadmitted_members:
         return error("joining_node_not_heard", where=where, node=name, coordinator=other, port=port)
     # The node's admission request stays in the store even if the node dies.
-    return error("joining_node_silent", where=where, node=name, coordinator=other, port=port)
+    return error("joining_node_unreachable", where=where, node=name, coordinator=other, port=port)
 
 
 def _blocked_heartbeat_problems(view: ClusterView) -> list[Problem]:

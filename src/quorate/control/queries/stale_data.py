@@ -20,7 +20,7 @@ CACHE_STALE_AFTER_S: Final = 3.0
 
 An etcd leader election and the restart of a watch take much less time."""
 STORE_OUTAGE_CODES: Final = frozenset(
-    {"database_silent", "database_silent_and_lease_over", "database_unread", "database_unread_and_no_lease"}
+    {"store_unresponsive", "store_unresponsive_and_lease_expired", "store_unread", "store_unread_and_no_lease"}
 )
 """The codes of all problems that `store_outage_problem` can return."""
 
@@ -117,9 +117,9 @@ def store_outage_problem(
         return None
     age = f"{age_s:.0f}"
     if has_responded and lease_over:
-        return error("database_silent_and_lease_over", where="store", age=age, steps=remedy)
+        return error("store_unresponsive_and_lease_expired", where="store", age=age, steps=remedy)
     if has_responded:
-        return error("database_silent", where="store", age=age, steps=remedy)
+        return error("store_unresponsive", where="store", age=age, steps=remedy)
     if lease_over:
-        return error("database_unread_and_no_lease", where="store", age=age, steps=remedy)
-    return error("database_unread", where="store", age=age, steps=remedy)
+        return error("store_unread_and_no_lease", where="store", age=age, steps=remedy)
+    return error("store_unread", where="store", age=age, steps=remedy)

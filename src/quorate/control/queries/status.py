@@ -169,7 +169,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         newer, where = software.installed_version, f"node.{name}"
         if newer:
             found.append(
-                warning("node_runs_former_version", where=where, node=name, running=software.version, installed=newer)
+                warning("node_runs_previous_version", where=where, node=name, running=software.version, installed=newer)
             )
     found += upgrade_problems(view)
     for node in sorted(view.nodes):
@@ -219,7 +219,7 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
             spec, node = view.resources[resource].record, node_name(view, adoption.node)
             where, group = f"resource.{view.resource_name(spec)}", view.groups[spec.group].record.name
             directory = adoption.directory or "the data directory"
-            found.append(warning("adoption_pending", where=where, group=group, node=node, folder=directory))
+            found.append(warning("adoption_pending", where=where, group=group, node=node, directory=directory))
     for resource in sorted(view.replicas.keys() & view.resources.keys()):
         spec = view.resources[resource].record
         name, group = view.resource_name(spec), view.groups[spec.group].record.name

@@ -123,7 +123,7 @@ def _decide_placed_group(
             move_with_colocated_groups(placement_state, group, current, decision_time, fail_over, is_down=True)
             or NO_CHANGE
         )
-    may_follow = group.needs_copy_of and _resource_lock(view, group, status) is None
+    may_follow = group.needs_instance_of and _resource_lock(view, group, status) is None
     if may_follow and (found := move_to_required_instances(placement_state, group, current, decision_time)) is not None:
         return found
     if status is None or not is_in_desired_state(

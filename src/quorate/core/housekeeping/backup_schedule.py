@@ -28,9 +28,9 @@ def is_backup_due(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> b
 
 def schedule_problems(cluster: ClusterSpec) -> list[Problem]:
     """Validate the cluster's backup schedule: return an error if it has an interval but no backup directory."""
-    if not cluster.backup_interval_min or cluster.backup_folder:
+    if not cluster.backup_interval_min or cluster.backup_directory:
         return []
-    return [error("backup_without_folder", where="properties.backup_folder")]
+    return [error("backup_without_directory", where="properties.backup_directory")]
 
 
 def backup_status_problems(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> list[Problem]:
@@ -51,6 +51,6 @@ def backup_status_problems(cluster: ClusterSpec, status: BackupStatus, now_s: fl
         ]
     late_s = now_s - status.at_s
     if status.path and late_s > 2 * cluster.backup_interval_min * 60.0 + BACKUP_RETRY_INTERVAL_S:
-        interval, directory = cluster.backup_interval_min, cluster.backup_folder
-        return [warning("backup_overdue", where="backup", at=status.at, interval=interval, folder=directory)]
+        interval, directory = cluster.backup_interval_min, cluster.backup_directory
+        return [warning("backup_overdue", where="backup", at=status.at, interval=interval, directory=directory)]
     return []

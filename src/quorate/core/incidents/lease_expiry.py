@@ -169,17 +169,17 @@ def suspension_downtime_s(resumption: SuspensionReport) -> float:
 
 
 def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: SuspensionReport) -> bool:
-    """Return True if a suspendable group's node had no lease for at least the group's `suspend_limit_s`."""
+    """Return True if a suspendable group's node had no lease for at least the group's `suspend_timeout_s`."""
     known = view.groups.get(group)
     if known is None or suspend_obstacle(view, group):
         return False
-    return resumption.suspended_ms >= 1000 * known.record.suspend_limit_s
+    return resumption.suspended_ms >= 1000 * known.record.suspend_timeout_s
 
 
 def kill_reason(view: ClusterView, group: str, resumption: SuspensionReport) -> str:
     """Explain why a node killed this group, instead of keeping it frozen, while the node had no lease."""
     if has_exceeded_suspend_limit(view, group, resumption):
-        return f"it was suspended for {view.groups[group].record.suspend_limit_s} s, which is its suspend_limit_s"
+        return f"it was suspended for {view.groups[group].record.suspend_timeout_s} s, which is its suspend_timeout_s"
     return suspend_obstacle(view, group) or "it could not be frozen; the log of the node says why"
 
 

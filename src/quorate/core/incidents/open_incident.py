@@ -154,7 +154,7 @@ class OpenIncident:
         """Add timeline entries for the groups that a node killed after its lease expired at `lapsed_s`."""
         for group in [one for one in resumption.killed if one in view.groups][:MAX_DETAILED_GROUPS]:
             spec, why = view.groups[group].record, kill_reason(view, group, resumption)
-            at_s = lapsed_s + (spec.suspend_limit_s if has_exceeded_suspend_limit(view, group, resumption) else 0.0)
+            at_s = lapsed_s + (spec.suspend_timeout_s if has_exceeded_suspend_limit(view, group, resumption) else 0.0)
             self.timeline.add(at_s, node_name(view, node), "kills", group=spec.name, reason=why)
 
     def awaits_report(self, view: ClusterView) -> bool:

@@ -216,7 +216,7 @@ def requirements_of(
         any(spec.is_replicated for spec in members.values()),
         runs and reads_replicas(placement_state.view, group),
         affinity_nodes(placement_state, group) if runs and group.affinity_enforced else frozenset(),
-        nodes_with_required_instances(placement_state.view, group) if runs and group.needs_copy_of else None,
+        nodes_with_required_instances(placement_state.view, group) if runs and group.needs_instance_of else None,
         runs and room and bool(group.demand),
     )
 

@@ -13,8 +13,8 @@ from quorate.core.view.cluster_view import ClusterView
 
 def suspend_obstacle(view: ClusterView, group: str) -> str:
     """Return the reason why a group must be killed, not frozen, when its node's lease expires; empty if none."""
-    if not view.groups[group].record.suspend_limit_s:
-        return "suspend_limit_s is 0"
+    if not view.groups[group].record.suspend_timeout_s:
+        return "suspend_timeout_s is 0"
     if (level := required_proof_level(view, group)) != "lease":
         return f"it requires the proof {level}"
     refusing = (spec for spec in view.resources_of.get(group, {}).values() if not spec.can_be_suspended)
@@ -74,5 +74,5 @@ class SuspendLimitTracker:
         ):
             return None
         return GroupLimit(
-            group, 0.0 if suspend_obstacle(view, group) else known.record.suspend_limit_s, tuple(sorted(members))
+            group, 0.0 if suspend_obstacle(view, group) else known.record.suspend_timeout_s, tuple(sorted(members))
         )

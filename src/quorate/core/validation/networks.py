@@ -116,7 +116,7 @@ def _blocked_ports(measured: Measurements) -> list[Problem]:
         is_needed = any((path.sender, path.receiver) not in connected for path in paths)
         if not is_needed and all(path.received == 0 for path in paths):
             machines = join_names(path.sender for path in paths)
-            problems.append(warning("validation_network_silent", network=network, machines=machines))
+            problems.append(warning("validation_network_down", network=network, machines=machines))
         else:
             problems += _blocked_port_problems(network, [path for path in paths if path.blocked_ports], connected)
     return problems

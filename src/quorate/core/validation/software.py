@@ -32,10 +32,10 @@ def _ssh_remedy(why: str, login: str) -> str:
 def check_reachability(measured: Measurements) -> ValidationCheck:
     """Check that every machine has responded, that none is a node of another cluster, and that new ones may join."""
     problems = [
-        warning("validation_node_silent", where=machine_location(machine), node=machine)
+        warning("validation_node_unreachable", where=machine_location(machine), node=machine)
         if measured.cluster and machine not in measured.joining
         else error(
-            "validation_machine_silent",
+            "validation_machine_unreachable",
             where=machine_location(machine),
             machine=machine,
             problem=why,

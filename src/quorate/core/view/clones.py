@@ -52,7 +52,7 @@ def instance_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason 
 
     A lasting reason takes precedence over an instance that is only starting.
     """
-    found = (_obstacle(view, name, node) for name in group.needs_copy_of)
+    found = (_obstacle(view, name, node) for name in group.needs_instance_of)
     return min(filter(None, found), key=lambda why: why.code == "copy_starts", default=None)
 
 
@@ -94,7 +94,7 @@ def dependent_group_names(view: ClusterView, instance: str) -> list[str]:
     for spec in view.clone_dependents.values():
         own = instance_id(spec.id, node) if spec.is_cloned else spec.id
         known = view.assignments.get(own)
-        if known is None or known.record.owner != node or name not in map(str.casefold, spec.needs_copy_of):
+        if known is None or known.record.owner != node or name not in map(str.casefold, spec.needs_instance_of):
             continue
         status = view.group_status(known.record)
         if is_desired_online(view.intent(own)) and not (status is not None and status.stopped):

@@ -425,7 +425,7 @@ class ClusterView:
             self.groups[group] = self.stored_groups[group] = known
             if known.record.is_cloned:
                 self.cloned_groups[known.record.name.casefold()] = known.record
-            if known.record.needs_copy_of:
+            if known.record.needs_instance_of:
                 self.clone_dependents[group] = known.record
         source = known.record.reads_from.casefold() if known is not None else ""
         if source != self.readers.get(group, ""):
@@ -607,7 +607,7 @@ class ClusterView:
         stored = {strip_instance_suffix(group) for group in groups} if self.instances or self.cloned_groups else set()
         names = {name for name, spec in self.cloned_groups.items() if spec.id in stored}
         stored |= {
-            own for own, spec in self.clone_dependents.items() if names & {n.casefold() for n in spec.needs_copy_of}
+            own for own, spec in self.clone_dependents.items() if names & {n.casefold() for n in spec.needs_instance_of}
         }
         specs = (self.groups[group].record for group in groups if group in self.groups)
         classes = {name.casefold() for spec in specs for name in spec.affinity_class_names}

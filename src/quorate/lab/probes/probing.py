@@ -56,5 +56,5 @@ def _wait_for_start(prober: subprocess.Popen[bytes], path: Path, size_before: in
     deadline_s = time.monotonic() + START_TIMEOUT_S
     while not (path.exists() and path.stat().st_size > size_before):
         if prober.poll() is not None or time.monotonic() >= deadline_s:
-            raise LabError("prober_silent", file=path)
+            raise LabError("prober_unresponsive", file=path)
         time.sleep(0.005)  # the prober reports nothing except its record

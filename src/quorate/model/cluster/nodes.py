@@ -201,7 +201,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     drill_hour: int = 3
     drill_kind: ScheduledDrillKind = "drain"
     backup_interval_min: int = 0
-    backup_folder: str = ""
+    backup_directory: str = ""
     backup_keep: int = 14
     checkpoint_limit_kib: int = 1024
     log_level: int = 3

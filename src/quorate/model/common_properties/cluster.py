@@ -57,7 +57,7 @@ CLUSTER_PROPERTIES: Final = (
     cluster_property("drill_kind", "", "what scheduled drills do with a node"),
     cluster_property("backup_interval_min", "BackupInterval",
         "time between scheduled backups; 0: no scheduled backups", 0, 525_600, "min"),
-    cluster_property("backup_folder", "BackupFolder",
+    cluster_property("backup_directory", "BackupFolder",
         "directory for scheduled backups, which must exist on every node", form=PropertyForm.ABSOLUTE_PATH,
         path_use=PathUse.ROOT_OPENS),
     cluster_property("checkpoint_limit_kib", "CheckpointLimit", "largest size of one checkpoint", 1, MAX_CHECKPOINT_KIB, "KiB"),

@@ -243,7 +243,7 @@ PROBLEMS: Final[Messages] = {
         cause="Everybody who knows a token can add a machine to the cluster, so the lifetime of a token is limited.",
         remedy="choose a lifetime of 1 to {most} hours",
     ),
-    "token_of_former_witness": Message(
+    "token_of_previous_witness": Message(
         "this token was used, and the keys of the cluster have been replaced since then",
         cause="The machine joined as a witness host, but was not the witness host of the cluster when the "
         "shared keys were replaced. Therefore the machine has lost its access to the cluster.",

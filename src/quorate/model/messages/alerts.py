@@ -32,7 +32,7 @@ PROBLEMS: Final[Messages] = {
         cause="The message needs the secrets, and this node cannot decrypt one of them.",
         remedy="set the secrets again: quorate alert set {receiver!q} --secret-file NAME=FILE",
     ),
-    "alert_way_missing": Message(
+    "alert_mode_missing": Message(
         "the way to this receiver is not clear",
         cause="A receiver gets its alerts in one way.",
         remedy="give exactly one of --mail, --webhook and --command",

@@ -18,14 +18,14 @@ PROBLEMS: Final[Messages] = {
         cause="No backup is larger than this limit, so the file is something else.",
         remedy="give the path of a complete backup",
     ),
-    "backup_folder_missing": Message(
-        "{folder} is not a directory (267)",
+    "backup_directory_missing": Message(
+        "{directory} is not a directory (267)",
         cause="Quorate writes a backup only into a directory that exists, and checks this before it reads the cluster "
         "database.",
         remedy="create the directory, or give the path of another one",
     ),
-    "backup_folder_read_only": Message(
-        "you cannot write to directory {folder}",
+    "backup_directory_read_only": Message(
+        "you cannot write to directory {directory}",
         cause="The user who runs the command has no write access to the directory.",
         remedy="choose a directory that you can write to",
     ),
@@ -55,7 +55,7 @@ PROBLEMS: Final[Messages] = {
         cause="The disk may be full or read-only. No incomplete file remains, and existing files were not changed.",
         remedy="free disk space, or write the backup to another directory",
     ),
-    "backup_target_unfit": Message(
+    "backup_target_unusable": Message(
         "{target} is neither a directory nor a file",
         cause="A backup cannot be written to a device, a pipe or a socket.",
         remedy="write the backup to a directory or to a file",
@@ -119,12 +119,12 @@ PROBLEMS: Final[Messages] = {
         remedy="check with --dry-run what the restore changes",
         status=409,
     ),
-    "copy_missing": Message(
+    "snapshot_missing": Message(
         "this machine has no snapshot of the cluster database: {file} does not exist",
         cause="A node writes its snapshot of the cluster database while it runs in a cluster.",
         remedy="show another snapshot or a backup: quorate cluster show-snapshot --file FILE",
     ),
-    "copy_time_damaged": Message(
+    "snapshot_time_damaged": Message(
         "{file}: the time of the snapshot is not valid: {time}",
         cause="Without the time, Quorate cannot say how old the snapshot is. The file was probably changed.",
         remedy="use another snapshot",
@@ -163,7 +163,7 @@ PROBLEMS: Final[Messages] = {
         cause="A record in the cluster database cannot be read. The configuration itself can be undamaged.",
         remedy="see which records are damaged: quorate status. You can still restore a backup",
     ),
-    "history_forgotten": Message(
+    "history_compacted": Message(
         "revision {revision} is too old: its part of the history was deleted",
         cause="The cluster deletes old history, so that the cluster database does not grow without limit.",
         remedy="choose a change after revision {floor}. To keep more history in future, raise the cluster properties "
@@ -233,13 +233,13 @@ PROBLEMS: Final[Messages] = {
         cause="No node could run the resource after the restore.",
         remedy="name the nodes that replace the possible owners: --map-node OLD=NEW",
     ),
-    "pass_phrase_unusable": Message(
+    "passphrase_unusable": Message(
         "the pass phrase cannot be used: {problem}",
         cause="Quorate derives the key for the secrets from the pass phrase and from data in the archive. These "
         "data in the archive are damaged.",
         remedy="use another backup, or restore it without its secrets",
     ),
-    "pass_phrase_wrong": Message(
+    "passphrase_wrong": Message(
         "{secret} cannot be decrypted with this pass phrase: {problem}",
         cause="The backup was created with another pass phrase, or it is damaged.",
         remedy="give the pass phrase of the backup. Without a pass phrase, the secrets are not restored",

@@ -9,7 +9,7 @@ from quorate.model.messages.message import Message, Messages
 _NEW_CERTIFICATE: Final = "an administrator can issue a new certificate: quorate user certificate NAME --role ROLE"
 
 PROBLEMS: Final[Messages] = {
-    "authorities_expire": Message(
+    "ca_certificates_expire": Message(
         "the CA certificates of the cluster expire on {at}",
         cause="After this day, nodes and users could not connect any more. The CAs must be replaced some years "
         "earlier, because the certificates that they have signed expire with them.",
@@ -255,7 +255,7 @@ PROBLEMS: Final[Messages] = {
         cause="When the machine starts, it looks for the other nodes, but does not find them.",
         remedy="run on the machine of this node: quorate node cleanup --yes",
     ),
-    "node_of_former_release": Message(
+    "node_of_previous_release": Message(
         "{node!n} has release {release} ({version}), but another node already has release {newest}",
         cause="The functional level rises only if all nodes run the newest release.",
         remedy="install the newer release on {node!n} and restart the node",

@@ -237,7 +237,7 @@ PROBLEMS: Final[Messages] = {
         cause="The next step would have cost the redundancy of the cluster, or the node did not come back.",
         remedy="see the problems: quorate status. Then run the same command again",
     ),
-    "support_target_unfit": Message(
+    "support_target_unusable": Message(
         "{path} cannot be written as a new file",
         cause="The file exists already, its directory is missing, or this user may not write there.",
         remedy="name a new file in a directory to which you may write: --to FILE",

@@ -29,7 +29,7 @@ PROBLEMS: Final[Messages] = {
         cause="Administrators must reach the cluster at this address, also if other groups have failed.",
         remedy="leave the group without dependencies",
     ),
-    "group_end_unproven": Message(
+    "group_stop_unproven": Message(
         "group {group} waits for the proof that it is not running on a lost node",
         cause="The resources of the group may still run on the lost node, so they cannot move to another group yet.",
         remedy="see which proof is missing: quorate explain group {group!q}",
@@ -133,12 +133,12 @@ PROBLEMS: Final[Messages] = {
         cause="A replica runs only while its node is up. It then starts with the current settings.",
         remedy="{steps:start the node}",
     ),
-    "replica_gets_copy": Message(
+    "replica_resyncing": Message(
         "the replica of group {group} on {node!n} is being resynced",
         cause="The replica does not have all data yet. It then starts with the current settings.",
         remedy="wait until the replica is in sync: quorate replica list {group!q}",
     ),
-    "replica_copy_fails": Message(
+    "replica_resync_fails": Message(
         "the replica of group {group} on {node!n} cannot be resynced: {why}",
         cause="The last attempts to copy the data have failed. The primary is not affected.",
         remedy="correct the cause; the node tries again by itself within 5 minutes: quorate replica list {group!q}",
@@ -165,7 +165,7 @@ PROBLEMS: Final[Messages] = {
         cause="The command was interrupted, or it timed out. The command starts each step, not the cluster.",
         remedy="{steps:wait until this step has ended, then run the commands for the remaining steps}",
     ),
-    "replica_request_goes_on": Message(
+    "replica_request_continues": Message(
         "the cluster continues with the replica on {node!n}; now it is {state}",
         cause="The command timed out before the replica had restarted, or had finished its resync.",
         remedy="see how far it is: quorate replica list {group!q}",
@@ -261,13 +261,13 @@ PROBLEMS: Final[Messages] = {
         remedy="see what the group waits for: quorate explain group {group!q}",
         status=409,
     ),
-    "no_replica_answered": Message(
+    "no_replica_responded": Message(
         "no replica of group {group} has responded",
         cause="The cluster continues with the newest replica that has responded.",
         remedy="start a node that has a replica, and check that the disk with its data is mounted; `quorate explain "
         "group {group!q}` names the nodes",
     ),
-    "former_primary_may_run": Message(
+    "previous_primary_may_run": Message(
         "nothing proves that the previous primary of group {group} on {node!n} has stopped",
         cause="The node is only unreachable. If it wakes up, its primary could acknowledge more changes, and all of "
         "them would be lost.",

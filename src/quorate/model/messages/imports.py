@@ -31,7 +31,7 @@ PROBLEMS: Final[Messages] = {
         remedy="check the user and the script. If the script checks a service, consider making this service a "
         "resource, in a cloned group or beside the address",
     ),
-    "import_circle": Message(
+    "import_cycle": Message(
         "{name} was not carried over for {first} and {then}, because they would wait for each other",
         cause="Other constraints, or the order of a group, already demand the opposite order. Resources that must run "
         "together are one group now.",
@@ -53,7 +53,7 @@ PROBLEMS: Final[Messages] = {
         cause="It names something that was not carried over itself, or that is not in the file.",
         remedy="if it is still necessary, add the missing part and a dependency in the file",
     ),
-    "import_copies": Message(
+    "import_clone": Message(
         "{name} runs on several nodes at the same time, and was not carried over",
         cause="A clone becomes a cloned group only if all its instances are equal, and if this machine has its types "
         "and they allow instances. Bundles, Galera and cluster file systems have no equal.",
@@ -195,7 +195,7 @@ PROBLEMS: Final[Messages] = {
         cause="A resource has one quick and one thorough health check, on the node on which it is online.",
         remedy="check looks_alive_poll_interval_ms and is_alive_poll_interval_ms of the resource",
     ),
-    "import_monitor_limit": Message(
+    "import_monitor_timeout": Message(
         "the timeout of the monitor operation of resource {name} was not carried over",
         cause="Only OCF agents have a timeout for monitor. The other types run their health checks themselves.",
         remedy="usually nothing is necessary. To check the service with a timeout, add health_check and "
@@ -257,7 +257,7 @@ PROBLEMS: Final[Messages] = {
         "resource {name} uses the type PostgreSQL, which does not read postgresql.conf and pg_hba.conf, and "
         "needs version 15",
         cause="The type replaces the agent, and manages the replication itself.",
-        remedy="set access, settings and preload, and check data_folder. Until the group is online, let the node of "
+        remedy="set access, settings and preload, and check data_directory. Until the group is online, let the node of "
         "the current primary be the only possible owner",
     ),
     "import_priorities": Message(

@@ -13,7 +13,7 @@ PROBLEMS: Final[Messages] = {
         "create such a machine, and cgroup v2 must be mounted.",
         remedy="run the command with sudo and outside a container, or without --lab",
     ),
-    "control_groups_missing": Message(
+    "cgroups_missing": Message(
         "cgroup v2 is not mounted, or not writable",
         cause="A lab with namespaces keeps the processes of each machine in a cgroup.",
         remedy="mount cgroup v2, or create the lab without namespaces: quorate lab up --loopback",
@@ -24,13 +24,13 @@ PROBLEMS: Final[Messages] = {
         "An ordinary user or container cannot create them.",
         remedy="run it with sudo on a Linux host or VM. To see a failover here, run: ./demo",
     ),
-    "folder_is_no_lab": Message(
-        "directory {folder} is not a lab, because it has no file {file}; nothing was deleted",
+    "directory_is_no_lab": Message(
+        "directory {directory} is not a lab, because it has no file {file}; nothing was deleted",
         cause="The command deletes only directories that a lab has created.",
         remedy="check the name of the lab and the variable QUORATE_LAB",
     ),
     "lab_busy": Message(
-        "another command has used the lab in {folder} for {limit_s} s",
+        "another command has used the lab in {directory} for {limit_s} s",
         cause="Only one command at a time can change a lab.",
         remedy="wait until the other command has finished, then try again",
     ),
@@ -45,18 +45,18 @@ PROBLEMS: Final[Messages] = {
         remedy="delete the lab: quorate lab down",
     ),
     "lab_exists": Message(
-        "there is already a lab in {folder}",
+        "there is already a lab in {directory}",
         cause="Each lab has its own directory.",
         remedy="delete the lab first: quorate lab down --name {lab!q}. Or choose another name with --name",
     ),
-    "lab_folder_hidden": Message(
-        "directory {folder} cannot be used for a lab",
+    "lab_directory_hidden": Message(
+        "directory {directory} cannot be used for a lab",
         cause="Each machine of a lab has its own version of some system directories, and would not see the directory "
         "of the lab there.",
         remedy="set QUORATE_LAB to a directory outside of {hidden}",
     ),
-    "lab_folder_in_use": Message(
-        "directory {folder} exists already, and it is not a lab",
+    "lab_directory_in_use": Message(
+        "directory {directory} exists already, and it is not a lab",
         cause="A lab is created only in a new directory, because the whole directory is deleted with the lab.",
         remedy="set QUORATE_LAB to a directory that does not exist",
     ),
@@ -68,10 +68,10 @@ PROBLEMS: Final[Messages] = {
     "lab_incomplete": Message(
         "the cluster of lab {lab} is not complete",
         cause="A command on a machine of the lab has failed. The lab still exists, so that you can look for the cause.",
-        remedy="see the logs in {folder}, then delete the lab: quorate lab down --name {lab!q}",
+        remedy="see the logs in {directory}, then delete the lab: quorate lab down --name {lab!q}",
     ),
     "lab_missing": Message(
-        "there is no lab in {folder}",
+        "there is no lab in {directory}",
         cause="The lab was not created yet, or was deleted, or has another name.",
         remedy="create a lab: quorate lab up",
     ),
@@ -81,12 +81,12 @@ PROBLEMS: Final[Messages] = {
         remedy="use at most 20 characters (a-z, 0-9 and -), and begin with a letter",
     ),
     "lab_not_deleted": Message(
-        "the lab in {folder} could not be deleted completely: {problems}",
+        "the lab in {directory} could not be deleted completely: {problems}",
         cause="The kernel has not killed all processes of the lab, for example because they wait for a disk.",
         remedy="wait 10 s, then run the same command again",
     ),
     "lab_of_other_user": Message(
-        "directory {folder} belongs to another user, or another user can replace it",
+        "directory {directory} belongs to another user, or another user can replace it",
         cause="The commands for a lab run programs in the processes that this directory names. Another user could run "
         "programs with your rights.",
         remedy="use the lab as the user who created it; if nobody needs the directory, delete it as root",
@@ -101,7 +101,7 @@ PROBLEMS: Final[Messages] = {
         cause="The lab uses the programs ip, nft and mount to build its networks and directories.",
         remedy="check that the packages iproute2 and nftables are installed, and that the kernel supports the command",
     ),
-    "lab_silent": Message(
+    "lab_unresponsive": Message(
         "no node of the lab responds to quorate {command}: {problems}",
         cause="All nodes of the lab are off or frozen, or the command fails on each of them.",
         remedy="see the state of the nodes: quorate lab status",
@@ -131,7 +131,7 @@ PROBLEMS: Final[Messages] = {
         cause="All commands of the lab reach the virtual machines through the client.",
         remedy="disconnect the client instead: quorate lab cut client others",
     ),
-    "lab_without_shared_folder": Message(
+    "lab_without_shared_directory": Message(
         "a lab with virtual machines has no shared directory",
         cause="Each virtual machine has its own kernel, so the locks of a shared directory would not reach the others.",
         remedy="leave out --quorum, and let one of the machines offer storage with NFS or iSCSI",
@@ -196,7 +196,7 @@ PROBLEMS: Final[Messages] = {
         cause="The prober measures how long a service does not respond. It has printed why it exited.",
         remedy="run the demo or the benchmark again",
     ),
-    "prober_silent": Message(
+    "prober_unresponsive": Message(
         "the prober does not write its record {file}",
         cause="The prober measures how long a service does not respond. It could not start, or the disk is full.",
         remedy="free disk space, then run the demo or the benchmark again",

@@ -287,7 +287,7 @@ PROBLEMS: Final[Messages] = {
         "the data of the cluster.",
         remedy="{steps:install the version of Quorate that the other nodes have}",
     ),
-    "stop_ends_all_groups": Message(
+    "stop_stops_all_groups": Message(
         "without {node!n}, only {up} of {voters} voters are up (majority: {majority}); until another voter is up, the "
         "groups on the other nodes stop, too",
         cause="A node may run groups only while it can renew its lease, and no node can renew its lease without "
@@ -300,10 +300,10 @@ PROBLEMS: Final[Messages] = {
         remedy="the groups of the node cannot move to other nodes now, so they are taken offline",
     ),
     "disk_nearly_full": Message(
-        "the disk of {folder} on {node!n} has used {percent} % of its {what}",
+        "the disk of {directory} on {node!n} has used {percent} % of its {what}",
         cause="The node keeps its etcd data, its keys and its logs there. With a full disk, the node loses its vote, "
         "and resources may fail to start.",
-        remedy="delete files that you do not need on {node!n}, or enlarge the disk. To check: df {option} {folder}",
+        remedy="delete files that you do not need on {node!n}, or enlarge the disk. To check: df {option} {directory}",
     ),
     "tasks_failed": Message(
         "background work of the daemon on {node!n} has failed within the last ten minutes: {tasks}",

@@ -7,14 +7,14 @@ from typing import Final
 from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
-    "copy_not_written": Message(
+    "snapshot_not_written": Message(
         "this node's snapshot of the cluster database cannot be updated: {problem}",
         cause="Each node keeps a snapshot of the cluster database that can be read while the node is stopped. If an "
         "update fails, the previous snapshot stays.",
         remedy="free disk space on this node, and check that the disk responds; the node also works without a "
         "current snapshot",
     ),
-    "database_went_back": Message(
+    "store_went_back": Message(
         "the cluster database lacks changes that {node!n} had read by {at} (revision {revision}): the cluster "
         "was started with the data of nodes that did not have these changes",
         cause="Changes can be lost after a forced quorum, or if a disk lost acknowledged data. The node keeps "

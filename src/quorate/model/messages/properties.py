@@ -16,19 +16,19 @@ PROBLEMS: Final[Messages] = {
         "the last scheduled backup failed on {node!n} at {at}: {reason} (failures in a row: {failures})",
         cause="The coordinator writes scheduled backups. It tries again after at most 5 minutes.",
         remedy="{steps:let the backup directory exist on every node, with enough free space}. Or choose another "
-        "directory: quorate cluster set backup_folder=DIRECTORY. The next backup is created after at most 5 minutes",
+        "directory: quorate cluster set backup_directory=DIRECTORY. The next backup is created after at most 5 minutes",
     ),
     "backup_overdue": Message(
         "the last recorded backup of the schedule is from {at}, but the interval is {interval} min",
         cause="The whole cluster was off, or the cluster database accepts no changes, so the coordinator cannot record "
         "its backups.",
         remedy="wait up to a minute: the coordinator creates a backup after its start. If the message stays, solve "
-        "the other reported problems. Or create a backup now: quorate cluster backup --to {folder!q}",
+        "the other reported problems. Or create a backup now: quorate cluster backup --to {directory!q}",
     ),
-    "backup_without_folder": Message(
-        "scheduled backups need a directory, but backup_folder is not set",
-        cause="`backup_interval_min` starts scheduled backups, and `backup_folder` says where they are written.",
-        remedy="also set backup_folder to a directory that exists on every node",
+    "backup_without_directory": Message(
+        "scheduled backups need a directory, but backup_directory is not set",
+        cause="`backup_interval_min` starts scheduled backups, and `backup_directory` says where they are written.",
+        remedy="also set backup_directory to a directory that exists on every node",
     ),
     "command_needs_shell": Message(
         "{word} in property {property} needs a shell, but the command runs without one",

@@ -73,11 +73,11 @@ REASONS: Final[Messages] = {
     ),
     "copies_changed": Message(
         "the group changes between running once and running cloned",
-        cause="`copies` was changed from 1 or to 1. Everything that still runs in the previous mode stops first.",
+        cause="`instances` was changed from 1 or to 1. Everything that still runs in the previous mode stops first.",
     ),
     "copy_absent": Message(
         "{node} has no running instance of {subject:GROUP}",
-        cause="The group names GROUP in `needs_copy_of`, so it runs only beside a working instance.",
+        cause="The group names GROUP in `needs_instance_of`, so it runs only beside a working instance.",
     ),
     "copy_failed": Message(
         "the instance of {subject:GROUP} on {node} has failed",
@@ -86,11 +86,11 @@ REASONS: Final[Messages] = {
     ),
     "copy_needed": Message(
         "the instance on {node} keeps running until {subject:GROUPS} can leave",
-        cause="An instance stops last, after the groups that name it in `needs_copy_of` have left its node.",
+        cause="An instance stops last, after the groups that name it in `needs_instance_of` have left its node.",
     ),
     "copy_starts": Message(
         "the instance of {subject:GROUP} on {node} is still starting",
-        cause="The group names GROUP in `needs_copy_of`. It starts there when that instance is online.",
+        cause="The group names GROUP in `needs_instance_of`. It starts there when that instance is online.",
     ),
     "server_not_ready": Message(
         "resource {subject:RESOURCE} does not work yet, so other instances get the traffic",
@@ -107,7 +107,7 @@ REASONS: Final[Messages] = {
     ),
     "copy_surplus": Message(
         "only {detail:NUMBER} instances should run",
-        cause="`copies` was lowered. Instances that other groups need stop last, and those that do not work stop "
+        cause="`instances` was lowered. Instances that other groups need stop last, and those that do not work stop "
         "first.",
     ),
     "destination_lost": Message(
@@ -558,7 +558,7 @@ ASSIGNMENT_CAUSES: Final[Messages] = {
         "a check failed on its previous owner",
         cause="The check is in `needs_checks` of the group, and another node has passed it since.",
     ),
-    "copy_begun": Message("the group needs an instance there", cause="Fewer instances ran than `copies` asks for."),
+    "copy_begun": Message("the group needs an instance there", cause="Fewer instances ran than `instances` asks for."),
     "copy_ended": Message(
         "this instance should not run any more", cause="The instance stops, and then it does not exist."
     ),

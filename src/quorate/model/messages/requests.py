@@ -9,7 +9,7 @@ from quorate.model.messages.message import Message, Messages
 _SET_CLOCK: Final = "set the clock that is wrong, for example with: timedatectl set-ntp true. Then try again"
 
 PROBLEMS: Final[Messages] = {
-    "answer_lost": Message(
+    "response_lost": Message(
         "{receiver} received the request, but its response was lost: {problem}",
         cause="The connection closed before the response arrived, so it is not known if the change was made.",
         remedy="check whether the change was made; if not, send the request again",
@@ -118,8 +118,8 @@ PROBLEMS: Final[Messages] = {
         cause="The route needs this field in the body of the request.",
         remedy="add the field {field} to the request",
     ),
-    "folder_unusable": Message(
-        "directory {folder} cannot be created: {problem}",
+    "directory_unusable": Message(
+        "directory {directory} cannot be created: {problem}",
         cause="The command writes a certificate and its key only into a new directory. Another user could have "
         "prepared an existing directory to get the key.",
         remedy="choose another directory with --directory, or rename the existing one",
@@ -183,7 +183,7 @@ PROBLEMS: Final[Messages] = {
         cause="This is a fault in Quorate. The log of the daemon on this node shows where it occurred.",
         remedy="check if the change was made before you try again, and report the error with the log of the daemon",
     ),
-    "join_answer_lost": Message(
+    "join_response_lost": Message(
         "{host} received the request, but its response was lost",
         cause="The cluster may have added this machine already. If the machine asks again with the same token, "
         "it gets the same response.",
@@ -209,7 +209,7 @@ PROBLEMS: Final[Messages] = {
         cause="The address is wrong, or the object has another name now.",
         remedy="open the overview",
     ),
-    "service_silent": Message(
+    "daemon_unresponsive": Message(
         "the daemon of this node does not respond: {problem}",
         cause="The console gets everything from the daemon of its node. The daemon is starting, or it has stopped.",
         remedy="try again in a few seconds, or open the console of another node",
@@ -231,7 +231,7 @@ PROBLEMS: Final[Messages] = {
         cause="Nodes sign certificates, and check those of other nodes. That fails if their clocks differ by a day.",
         remedy=_SET_CLOCK,
     ),
-    "profile_not_valid_now": Message(
+    "context_not_valid_now": Message(
         "your certificate is valid from {begin} to {end}, but the clock of this machine shows {now}",
         cause="A node closes the connection if the certificate of the client has expired, or is not valid yet.",
         remedy="if this clock is wrong, set it, and check that a node runs. Otherwise, an administrator can issue a "
@@ -242,7 +242,7 @@ PROBLEMS: Final[Messages] = {
         cause="The client tried these endpoints one after the other. Nothing was changed.",
         remedy="check on these nodes that they run (quorate node state), and that no firewall blocks the port",
     ),
-    "service_not_answering": Message(
+    "daemon_not_responding": Message(
         "the daemon of this node does not respond ({problem}); the other nodes may still work",
         cause="The node is stopped, or its daemon has exited or hangs. Other nodes accept a command from this machine "
         "only with a context and --endpoint. Nothing was changed.",
@@ -260,9 +260,9 @@ PROBLEMS: Final[Messages] = {
     "no_credentials": Message(
         "there is no context with a certificate for {endpoint}",
         cause="A node responds only to a client with a certificate of the cluster.",
-        remedy="copy a context with a certificate into {folder}",
+        remedy="copy a context with a certificate into {directory}",
     ),
-    "no_node_answers": Message(
+    "no_node_responds": Message(
         "no node responds: {problems}",
         cause="The token contains the addresses that the nodes had when the token was created.",
         remedy="check that a node of the cluster runs, and that this machine can reach it",
@@ -293,7 +293,7 @@ PROBLEMS: Final[Messages] = {
         cause="The parameter in the address of the request is a time in seconds.",
         remedy="set the parameter to 0 or a larger number of seconds",
     ),
-    "profile_damaged": Message(
+    "context_damaged": Message(
         "a context is damaged: {problem}",
         cause="The context has the addresses of a cluster and the certificate of this user.",
         remedy="restore this context from a copy, or delete it",
@@ -365,12 +365,12 @@ PROBLEMS: Final[Messages] = {
         cause="The API does not have this path, or does not allow this HTTP method for it.",
         remedy="see all paths and methods of the API in /v1/openapi.json",
     ),
-    "saved_profile_unknown": Message(
+    "context_unknown": Message(
         "there is no context {profile}",
         cause="The variable QUORATE_PROFILE names the context that the client should use.",
         remedy="the contexts are: {known}",
     ),
-    "several_profiles": Message(
+    "several_contexts": Message(
         "several contexts are saved, and none is chosen",
         cause="A client on a machine without a node needs a context. If several contexts fit, the client "
         "does not choose one.",
@@ -400,7 +400,7 @@ PROBLEMS: Final[Messages] = {
         cause="No certificate of the node that responded fits the token, so this machine does not trust the node.",
         remedy="create a new token on a node of the cluster: {command}",
     ),
-    "unexpected_answer": Message(
+    "unexpected_response": Message(
         "unexpected response, status {status}: {problem}",
         cause="The client does not understand the response. Perhaps another program responds at this address.",
         remedy="check that client and node have the same version",

@@ -76,8 +76,8 @@ PROBLEMS: Final[Messages] = {
         cause="The other resource is already part of the dependency, perhaps as one of several alternatives.",
         remedy="see the dependencies of the resource: quorate resource dependencies {resource!q}",
     ),
-    "data_folder_in_use": Message(
-        "resource {resource} already keeps its data in {folder}",
+    "data_directory_in_use": Message(
+        "resource {resource} already keeps its data in {directory}",
         cause="Each of the two resources has a replica on the same nodes, so they would use the same files.",
         remedy="choose another directory: {property}=DIRECTORY",
         status=409,
@@ -425,7 +425,7 @@ PROBLEMS: Final[Messages] = {
         "not start, and its group would stay offline.",
         remedy="correct the unit on the nodes that should run it, and repeat this command",
     ),
-    "words_missing": Message(
+    "description_missing": Message(
         "property {property} has no description",
         cause="The manifest of a resource type is incomplete. Administrators would not know what the property does.",
         remedy="add a description of the property to the manifest",

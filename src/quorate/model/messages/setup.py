@@ -30,7 +30,7 @@ PROBLEMS: Final[Messages] = {
         remedy="report this fault to the developers of Quorate; nothing was changed",
     ),
     "certificate_not_renewed": Message(
-        "the certificate in {folder} cannot be renewed: {problem}",
+        "the certificate in {directory} cannot be renewed: {problem}",
         cause="The key that signs the new certificate is in the same directory. A file in the directory is missing or "
         "damaged, or the disk is not writable.",
         remedy="restore this directory from a backup of this node; nothing was changed",
@@ -138,7 +138,7 @@ PROBLEMS: Final[Messages] = {
         remedy="restore the files of this node from a backup; nothing was changed or deleted",
     ),
     "node_partly_installed": Message(
-        "directory {folder} cannot be used: {problem}; this machine is only partly set up",
+        "directory {directory} cannot be used: {problem}; this machine is only partly set up",
         cause="The disk failed when the last file was written, and the change could not be undone.",
         remedy="check that the disk is writable; then run quorate node cleanup --yes, and run this command again",
     ),
@@ -182,7 +182,7 @@ PROBLEMS: Final[Messages] = {
         cause="The option --port needs the name of a port and its number, such as api=7400.",
         remedy="use one of these names: {names}",
     ),
-    "profile_not_saved": Message(
+    "context_not_saved": Message(
         "the administrator's context could not be saved: {problem}",
         cause="With this context, an administrator can use the cluster from another machine.",
         remedy="the cluster was created anyway; use it from this machine as root",
@@ -213,19 +213,19 @@ PROBLEMS: Final[Messages] = {
         cause="The node does not start without its settings, because the defaults could be wrong for it.",
         remedy="run this command as root, and check that the path is a file",
     ),
-    "state_folder_in_use": Message(
-        "directory {folder} is not empty: {names}",
+    "state_directory_in_use": Message(
+        "directory {directory} is not empty: {names}",
         cause="The files in the directory may belong to a previous node, so a new node does not overwrite them.",
         remedy="if you do not need the files, move them to another directory; Quorate never deletes anything from "
         "this directory",
     ),
-    "state_folder_not_renamed": Message(
-        "directory {folder} cannot be renamed: {problem}",
+    "state_directory_not_renamed": Message(
+        "directory {directory} cannot be renamed: {problem}",
         cause="A cleanup deletes nothing, but renames the directory with the files of the node.",
         remedy="run this command as root, and check that the disk is writable",
     ),
-    "state_folder_unusable": Message(
-        "directory {folder} cannot be used: {problem}",
+    "state_directory_unusable": Message(
+        "directory {directory} cannot be used: {problem}",
         cause="Quorate writes the files of a node into this directory.",
         remedy="run this command as root, and check that the disk is writable; nothing was changed",
     ),

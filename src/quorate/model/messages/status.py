@@ -15,26 +15,26 @@ _HEARTBEATS_VITAL: Final = (
 )
 
 PROBLEMS: Final[Messages] = {
-    "database_silent": Message(
+    "store_unresponsive": Message(
         "the cluster database has not responded to this node for {age} s, so everything that the node shows is "
         "outdated",
         cause="The cluster database has no majority, or this node does not reach it. The groups of the node "
         "keep running, because the node still has its lease.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
-    "database_silent_and_lease_over": Message(
+    "store_unresponsive_and_lease_expired": Message(
         "the cluster database has not responded to this node for {age} s, so everything that the node shows is "
         "outdated. The lease of the node has expired: the node runs no resources until the cluster database "
         "responds again",
         cause="Without a lease, the node cannot know if other nodes have already taken its groups.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
-    "database_unread": Message(
+    "store_unread": Message(
         "the cluster database has not responded to this node since its start {age} s ago, so the node has no data yet",
         cause="The cluster database has no majority, or this node does not reach it.",
         remedy="{steps:start the other voters, or repair the network to them}",
     ),
-    "database_unread_and_no_lease": Message(
+    "store_unread_and_no_lease": Message(
         "the cluster database has not responded to this node since its start {age} s ago, so the node has no data "
         "yet. The node has no lease: it runs no resources until the cluster database responds",
         cause="The cluster database has no majority, or this node does not reach it.",
@@ -92,7 +92,7 @@ PROBLEMS: Final[Messages] = {
     "group_suspended": Message(
         "group {group} is suspended, because {node!n} has no lease",
         cause="The programs of the group are frozen, and its addresses are removed. The group resumes as soon as its "
-        "node has a lease again. It is killed if another node has taken it over, or after its `suspend_limit_s`.",
+        "node has a lease again. It is killed if another node has taken it over, or after its `suspend_timeout_s`.",
         remedy="repair the networks, or start the other nodes",
     ),
     "lease_not_chosen": Message(
@@ -163,7 +163,7 @@ PROBLEMS: Final[Messages] = {
         remedy="correct the cause, and then prove that a restore works: quorate postgresql verify {group}",
     ),
     "adoption_pending": Message(
-        "the data in {folder} on {node!n} will replace all other data of group {group}",
+        "the data in {directory} on {node!n} will replace all other data of group {group}",
         cause="A restore or an adoption was confirmed, but the node has not executed it yet. It keeps trying.",
         remedy="wait; to keep the current data, name their node: quorate replica adopt {group!q} --node NODE",
     ),
@@ -243,7 +243,7 @@ PROBLEMS: Final[Messages] = {
         "a node whose heartbeats it receives.",
         remedy="open UDP port {port} on {node!n} and {coordinator!n}, and in every firewall between the two nodes",
     ),
-    "joining_node_silent": Message(
+    "joining_node_unreachable": Message(
         "{node!n} cannot be admitted: its heartbeats do not reach {coordinator!n}",
         cause="The node asked to be admitted, but it is not known if the node still runs.",
         remedy="if {node!n} is off, start it. If it runs, open UDP port {port} on {node!n} and {coordinator!n}, "
@@ -303,12 +303,12 @@ PROBLEMS: Final[Messages] = {
         "Afterwards, a resource could behave differently after a move.",
         remedy="register the type, or install the same version on every node. A resource uses it at its next start",
     ),
-    "node_runs_former_version": Message(
+    "node_runs_previous_version": Message(
         "{node!n} runs version {running}, but version {installed} is installed on its machine",
         cause="An upgrade of the package does not restart a node, so that its groups keep running.",
         remedy="use {installed}, while all groups keep running: quorate node upgrade {node!q} --wait",
     ),
-    "member_runs_former_etcd": Message(
+    "member_runs_previous_etcd": Message(
         "the etcd member of {node!n} runs etcd {running}, but etcd {installed} is installed on its machine",
         cause="An upgrade of etcd does not restart the member. `node upgrade` restarts only the member, and all groups "
         "keep running. If the other members have no majority without it, the node must restart.",

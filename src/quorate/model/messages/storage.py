@@ -10,7 +10,7 @@ PROBLEMS: Final[Messages] = {
     "data_disk_nearly_full": Message(
         "the disk of resource {resource} on {node!n} has used {percent} % of its {what}",
         cause="With a full disk, the programs that keep their data there cannot write any more.",
-        remedy="delete files that you do not need, or enlarge the disk. To check on {node!n}: df {option} {folder}",
+        remedy="delete files that you do not need, or enlarge the disk. To check on {node!n}: df {option} {directory}",
     ),
     "disk_of_quorum": Message(
         "{disk} is the quorum disk",

@@ -44,7 +44,7 @@ PROBLEMS: Final[Messages] = {
         "each path separately.",
         remedy="use a name that is the same on all machines: ls -l /dev/disk/by-id",
     ),
-    "validation_folder_not_shared": Message(
+    "validation_directory_not_shared": Message(
         "{machine} does not see the files that another machine creates in {path}",
         cause="The directory is not the same one on both machines, or it is not mounted on one of them.",
         remedy="mount the same shared directory at {path} on all machines: findmnt --target {path}",
@@ -79,7 +79,7 @@ PROBLEMS: Final[Messages] = {
         cause="A machine belongs to one cluster at most. Its ports are in use, so the paths to it are not tested.",
         remedy="validate the machines of a running cluster on one of its nodes, without names: quorate validate",
     ),
-    "validation_machine_silent": Message(
+    "validation_machine_unreachable": Message(
         "{machine} cannot be validated: {problem}",
         cause="The command did not get a response from `quorate validate` on this machine.",
         remedy="{step}. This must work without a question: ssh {login!q} quorate --version",
@@ -97,7 +97,7 @@ PROBLEMS: Final[Messages] = {
         remedy="write the address and the name of every machine into /etc/hosts of {machine}, or correct the DNS "
         "server",
     ),
-    "validation_network_silent": Message(
+    "validation_network_down": Message(
         "nothing arrives over network {network}, although {machines} have addresses in it",
         cause="Another network connects these machines. So this one may be a virtual network inside each machine, such "
         "as that of containers, or a cable is not connected.",
@@ -123,7 +123,7 @@ PROBLEMS: Final[Messages] = {
         "only root can read.",
         remedy="run the command on a node of the cluster, as root: sudo quorate validate --join HOST",
     ),
-    "validation_node_silent": Message(
+    "validation_node_unreachable": Message(
         "{node!n} has not responded, so its machine is not checked",
         cause="The node is down, is busy, or has a release without this question.",
         remedy="`quorate node show {node!q}` shows the state and the release of the node. When it is up, run the "

@@ -23,7 +23,7 @@ PROBLEMS: Final[Messages] = {
         remedy="if the disk is full, free some space and run the command again. Otherwise, run it on another node, or "
         "restore a backup",
     ),
-    "forcing_member_ended": Message(
+    "forcing_member_exited": Message(
         "etcd member {member} exited: {line}",
         cause="To force quorum, this machine starts its own etcd member, and temporary members for lost "
         "nodes. LINE is the last line of the member's log.",
@@ -45,7 +45,7 @@ PROBLEMS: Final[Messages] = {
         cause="Each cluster needs its own record of a light witness.",
         remedy="use another path for the light witness",
     ),
-    "light_witness_silent": Message(
+    "light_witness_unresponsive": Message(
         "the light witness at {path} does not respond: {problem}",
         cause="Before quorum is forced, the light witness must name this node, so that a lost node cannot start alone.",
         remedy="check that this node can reach the light witness; or declare the light witness lost, too: "
@@ -67,7 +67,7 @@ PROBLEMS: Final[Messages] = {
         cause="The option --without names the voters that are lost, and this node is not lost.",
         remedy="name only other nodes with --without",
     ),
-    "no_database_copy": Message(
+    "no_store_member": Message(
         "{node!n} has no etcd member, so quorum cannot be forced with its data",
         cause="Quorum is forced with the data of the etcd member on the node on which the command runs.",
         remedy="run this command on a node that had a vote",
@@ -113,7 +113,7 @@ PROBLEMS: Final[Messages] = {
         cause="A machine can give a vote to several clusters, but only one vote to each.",
         remedy="leave the cluster first: quorate witness leave {cluster_id}",
     ),
-    "witness_answer_invalid": Message(
+    "witness_response_invalid": Message(
         "the response of cluster {cluster} is not valid; nothing was changed",
         cause="The id, the name or the profile of the cluster has an unknown form.",
         remedy="check that both machines have the same release of Quorate, and that the token is from your cluster",

@@ -398,5 +398,5 @@ def check_manifest(manifest: Manifest) -> tuple[Problem, ...]:
         if definition.path_use is None and (definition.form in PATH_FORMS or definition.holds_data):
             problems.append(error("path_use_missing", where=place, property=definition.name))
         if not definition.words:
-            problems.append(warning("words_missing", where=place, property=definition.name))
+            problems.append(warning("description_missing", where=place, property=definition.name))
     return tuple(problems)

@@ -150,7 +150,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     failback_stable_s: int = 0
     priority: int = 2000
     required_proof: ProofLevel = "lease"
-    suspend_limit_s: int = 60
+    suspend_timeout_s: int = 60
     anti_affinity_class_names: tuple[str, ...] = ()
     anti_affinity_enforced: bool = False
     affinity_class_names: tuple[str, ...] = ()
@@ -162,7 +162,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     """The name of a group with replicas, from which the clients of this group read. Empty: none."""
     instances: int = field(default=1, name="copies")
     """The number of instances: on how many nodes the group runs concurrently (`model.resources.clones`)."""
-    needs_copy_of: tuple[str, ...] = ()
+    needs_instance_of: tuple[str, ...] = ()
     """Names of the cloned groups that must have a working instance on the owner."""
     needs_checks: tuple[str, ...] = ()
     """The names of the checks that the owner should pass. They move the group, and never stop it."""

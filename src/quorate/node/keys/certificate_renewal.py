@@ -96,7 +96,7 @@ class CertificateRenewalTask:
         end = min(parse_pem(signs).expires_at for signs, *_ in trusted)
         if (end - dt.datetime.now(dt.UTC)).days >= CA_EXPIRY_WARNING_DAYS:
             return None
-        return warning("authorities_expire", where="cluster", at=end.date())
+        return warning("ca_certificates_expire", where="cluster", at=end.date())
 
     def _mtime_ns(self) -> int:
         try:

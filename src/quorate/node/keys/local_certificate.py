@@ -39,5 +39,5 @@ def renew_certificate(file_paths: FilePaths, *, always: bool) -> str:
             write_file_atomically(file_paths.pki / key_names.NODE_CERT_FILE, renewed, mode=0o644)
     except (OSError, ValueError) as problem:
         where = str(file_paths.pki)
-        raise Refused([error("certificate_not_renewed", where=where, folder=where, problem=problem)]) from problem
+        raise Refused([error("certificate_not_renewed", where=where, directory=where, problem=problem)]) from problem
     return reason

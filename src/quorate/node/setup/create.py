@@ -143,7 +143,7 @@ def _save_administrator(
     try:
         save_context(profile)
     except OSError as problem:
-        return (warning("profile_not_saved", problem=problem),)
+        return (warning("context_not_saved", problem=problem),)
     return ()
 
 

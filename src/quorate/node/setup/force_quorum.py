@@ -143,7 +143,7 @@ async def _claim_witness_record(file_paths: FilePaths, plan: ForceQuorumPlan, re
         record = next_witness_record(previous, state_file.state.seen, cluster=cluster, holder=node, claim=claim)
         won = await witness.swap(previous, record)
     except WitnessLost as lost:
-        raise Refused([error("light_witness_silent", path=spec.path, problem=lost)]) from lost
+        raise Refused([error("light_witness_unresponsive", path=spec.path, problem=lost)]) from lost
     if not won:
         raise Refused([error("light_witness_busy", path=spec.path)])
     await state_file.record_generation(record.generation)
@@ -285,7 +285,7 @@ async def _wait_for_leader(etcd_client: EtcdClient, running: _MemberProcesses) -
                     return
                 await asyncio.sleep(POLL_INTERVAL_S)
     if ended := running.ended():
-        raise Refused([error("forcing_member_ended", member=ended[0], line=ended[1])])
+        raise Refused([error("forcing_member_exited", member=ended[0], line=ended[1])])
     raise Refused([error("no_leader", limit_s=f"{LEADER_ELECTION_TIMEOUT_S:g}")])
 
 

@@ -74,7 +74,7 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> ForceQuorum
     data = file_paths.store / member_name(identity.node)
     seed = _find_seed_directory(data, own) if own is not None and saved_cluster.quorum.model != "disk_only" else None
     if own is None or not (seed or (own.votes and data.is_dir())):
-        problems.append(error("no_database_copy", where=str(data), node=identity.name))
+        problems.append(error("no_store_member", where=str(data), node=identity.name))
     lost, quorum_lost, named = _lost_voters(saved_cluster, identity, without)
     problems += named
     light = saved_cluster.quorum.kind in LIGHT_WITNESS_STORAGE_KINDS

@@ -75,7 +75,7 @@ def machine_problems(file_paths: FilePaths) -> list[Problem]:
         return [_unusable(file_paths, problem)]
     if names:
         where = str(file_paths.state)
-        return [error("state_folder_in_use", where=where, folder=where, names=", ".join(names[:5]))]
+        return [error("state_directory_in_use", where=where, directory=where, names=", ".join(names[:5]))]
     try:
         return [*check_etcd(node_settings.load(file_paths.settings), may_be_missing=True).problems]
     except Refused:
@@ -227,5 +227,5 @@ def _settings_written(file_paths: FilePaths, ports: Mapping[str, int]) -> Iterat
 def _unusable(file_paths: FilePaths, problem: OSError) -> Problem:
     directory, why = str(file_paths.state), problem.strerror or problem
     if file_paths.identity.exists():  # the move of the identity file could not be undone
-        return error("node_partly_installed", where=directory, folder=directory, problem=why)
-    return error("state_folder_unusable", where=directory, folder=directory, problem=why)
+        return error("node_partly_installed", where=directory, directory=directory, problem=why)
+    return error("state_directory_unusable", where=directory, directory=directory, problem=why)

@@ -132,6 +132,6 @@ def load_or_create_key(directory: Path) -> bytes:
     except OSError as problem:
         where = str(directory)
         raise Refused(
-            [error("state_folder_unusable", where=where, folder=where, problem=problem.strerror)]
+            [error("state_directory_unusable", where=where, directory=where, problem=problem.strerror)]
         ) from problem
     return key

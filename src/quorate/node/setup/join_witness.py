@@ -83,7 +83,7 @@ def _response_problems(response: WitnessJoinResponse) -> list[Problem]:
     good = _CLUSTER_ID.fullmatch(response.cluster_id) and response.profile in PROFILES
     if good and not name_problems(response.cluster_name, "cluster_name"):
         return []
-    return [error("witness_answer_invalid", cluster=quote_name(response.cluster_name))]
+    return [error("witness_response_invalid", cluster=quote_name(response.cluster_name))]
 
 
 def _install(

@@ -117,4 +117,4 @@ def clean_up_node_state(file_paths: FilePaths, *, force: bool) -> Path | None:
         return archive_state(file_paths, f"node-{state.number}" if state.number else "unknown")
     except OSError as problem:
         why = problem.strerror or problem
-        raise Refused([error("state_folder_not_renamed", where=where, folder=where, problem=why)]) from problem
+        raise Refused([error("state_directory_not_renamed", where=where, directory=where, problem=why)]) from problem

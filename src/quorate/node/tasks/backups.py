@@ -80,7 +80,7 @@ class BackupTask:
         await self._store.commit(guards, [Put(keys.BACKUP_STATUS, encode(status))])
 
     async def _back_up(self, cluster: ClusterSpec, status: BackupStatus, now_s: float) -> BackupStatus:
-        directory = Path(cluster.backup_folder)
+        directory = Path(cluster.backup_directory)
         try:
             archive = await self._take()
             path = await self._disk.run(lambda: _write(directory, archive))

@@ -86,7 +86,7 @@ class StoreSnapshotTask:
         except (Refused, DiskNotResponding, OSError) as problem:
             if self.problem is None:
                 log.warning("copy", detail=f"the snapshot of the cluster database cannot be written: {problem}")
-            self.problem = warning("copy_not_written", where=str(self._path), problem=problem)
+            self.problem = warning("snapshot_not_written", where=str(self._path), problem=problem)
             return
         self.problem = None
         self._saved_revision = snapshot.position.revision
@@ -114,7 +114,7 @@ class StoreSnapshotTask:
         if self._archived is not None:
             (file, previous), name = self._archived, self._context.identity.name
             self.rollback_problem = error(
-                "database_went_back",
+                "store_went_back",
                 where=f"node.{name}",
                 node=name,
                 at=previous.at,

@@ -38,7 +38,7 @@ MANIFEST: Final = Manifest(
             required=True,
             exclusive=True,
             example="address=192.0.2.10",
-            words="the address; the group also needs it as an ip_address with way=routed",
+            words="the address; the group also needs it as an ip_address with mode=routed",
         ),
         PropertyDefinition(
             name="route_tables",
@@ -87,7 +87,7 @@ MANIFEST: Final = Manifest(
         ),
         ENVIRONMENT_PROPERTY,
         SECRET_ENVIRONMENT_PROPERTY,
-        ms_property("call_limit_ms", "longest time for one call of the command", default=20_000, minimum=100),
+        ms_property("call_timeout_ms", "longest time for one call of the command", default=20_000, minimum=100),
         ms_property(
             "start_wait_ms",
             "how long a start waits for the cloud; then the resource counts as online, and tries on",
@@ -109,5 +109,5 @@ class Settings(msgspec.Struct, frozen=True):
     endpoint: str
     metadata_url: str
     environment: list[str]
-    call_limit_ms: int
+    call_timeout_ms: int
     start_wait_ms: int

@@ -163,7 +163,7 @@ class CloudAddress(ResourceType):
             program = Program(
                 arguments=tuple(argv), environment={**environment, **given}, user=settings.user, uses_cluster=False
             )
-            return await run_one_shot(self.context, program, settings.call_limit_ms)
+            return await run_one_shot(self.context, program, settings.call_timeout_ms)
         except (ResourceProblem, FacilityError, OSError) as problem:
             package = PROVIDERS[settings.provider](settings, self._run).package
             is_missing = isinstance(problem, CannotStart) and package and shutil.which(argv[0]) is None

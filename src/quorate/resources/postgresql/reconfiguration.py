@@ -22,7 +22,7 @@ from quorate.resources.postgresql.validation import dry_run_command, parse_dry_r
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
-PROPERTIES_NEEDING_RESTART: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
+PROPERTIES_NEEDING_RESTART: Final = ("data_directory", "bin_directory", "user", "port", "logical_replication")
 """The properties that need a restart, although PostgreSQL does not flag them as `pending_restart`."""
 NEW_BINARIES_LABEL: Final = "the newly installed PostgreSQL"
 RETRY_INTERVAL_S: Final = 10.0
@@ -160,7 +160,7 @@ class Reconfigurer:
                 await self._disk.run(write)
 
     async def _load(self, wanted: Settings) -> None:
-        tried = replace(wanted, data_folder=self._server.settings.data_folder)
+        tried = replace(wanted, data_directory=self._server.settings.data_directory)
         argv, environment = dry_run_command(tried, Path(self._server.binary))
         fault = static_errors(tried) or parse_dry_run((await self._server.run(*argv, environment=environment)).output)
         self.problem = fault and f"it keeps its previous settings, because PostgreSQL refuses the new ones: {fault}"

@@ -79,14 +79,14 @@ class Postgresql(ReplicatedType):
         try:
             programs = find_bindir(settings, data_version(settings))
         except (BinariesNotFound, OSError) as problem:
-            words = f"PostgreSQL can use {settings.data_folder}"
+            words = f"PostgreSQL can use {settings.data_directory}"
             return (
-                NodeCheck(code="data_version", words=words, passed=False, reason=str(problem), property="data_folder"),
+                NodeCheck(code="data_version", words=words, passed=False, reason=str(problem), property="data_directory"),
             )
         server = programs / "postgres"
         values = await validate_properties(settings, server)
         return (
-            *check_program("program_folder", str(server), settings.user),
+            *check_program("bin_directory", str(server), settings.user),
             await server_ports(settings).node_check(),
             *values,
         )
@@ -163,7 +163,7 @@ class Postgresql(ReplicatedType):
         settings = await self._reload_settings()
         await self._server.require_unused(settings)
         if (await self._directories.inspect(settings)).has_diverged:  # the administrator has chosen these data
-            await self._server.run("/bin/rm", f"{settings.data_folder}/{STANDBY_MARKER}")
+            await self._server.run("/bin/rm", f"{settings.data_directory}/{STANDBY_MARKER}")
         if not (await self._directories.inspect(settings)).usable:
             await create_database(self.context, self._directories, self._server)
             return
@@ -172,10 +172,10 @@ class Postgresql(ReplicatedType):
             await self._rebuilder.leave_standby_mode()
         if await self._stopped_position() is None:
             raise ResourceFailed(
-                f"the database in {settings.data_folder} still runs, or was not stopped cleanly; stop it with "
+                f"the database in {settings.data_directory} still runs, or was not stopped cleanly; stop it with "
                 "pg_ctl or systemctl, and after a crash start it once before that"
             )
-        self.context.log(f"using the database that exists in {settings.data_folder}")
+        self.context.log(f"using the database that exists in {settings.data_directory}")
 
     @override
     async def adopt_data(self, adoption: Adoption) -> tuple[str, int]:
@@ -186,7 +186,7 @@ class Postgresql(ReplicatedType):
         self._disk.stop_withholding()
         await self.offline()
         settings = self._server.settings = self.read_settings(Settings)
-        for directory in {settings.data_folder, adoption.folder}:
+        for directory in {settings.data_directory, adoption.folder}:
             await self._server.require_unused(settings, directory)
         used = await self._backups.adopter.adopt(settings, adoption)
         await self._reload_settings()
@@ -485,7 +485,7 @@ class Postgresql(ReplicatedType):
             )
         unused = (history_file_name(number) for number in range(previous + 1, generation))
         end = await self._server.run(
-            *shell_command(PREPARE_PROMOTION_SCRIPT, self._server.settings.data_folder, *unused)
+            *shell_command(PREPARE_PROMOTION_SCRIPT, self._server.settings.data_directory, *unused)
         )
         if end.exit_code != 0:
             raise ResourceFailed(f"the promotion cannot be prepared: {end.text}")
@@ -625,7 +625,7 @@ class Postgresql(ReplicatedType):
         try:
             await self._check_server()
         except ResourceFailed:
-            if crash := await find_crash_in_log(self._directories.run, Path(self._server.settings.data_folder)):
+            if crash := await find_crash_in_log(self._directories.run, Path(self._server.settings.data_directory)):
                 self.context.report_failure(*crash)  # the server is about to exit
             raise
         return True
@@ -633,7 +633,7 @@ class Postgresql(ReplicatedType):
     async def _check_server(self) -> None:
         found = await self._directories.inspect(self._server.settings)
         if not found.usable:
-            raise ResourceFailed(f"the data in {self._server.settings.data_folder} are missing")
+            raise ResourceFailed(f"the data in {self._server.settings.data_directory} are missing")
         if found.is_shutting_down:
             raise ResourceFailed("PostgreSQL refuses new clients, because somebody has begun to shut it down")
         if not await self._server.accepts_clients(IS_ALIVE_TIMEOUT_S):
@@ -649,7 +649,7 @@ class Postgresql(ReplicatedType):
             self._disk.handle_full(has_successor=bool(counted))
 
     async def _report_exit(self) -> None:
-        kind, why = await find_crash_in_log(self._directories.run, Path(self._server.settings.data_folder)) or (
+        kind, why = await find_crash_in_log(self._directories.run, Path(self._server.settings.data_directory)) or (
             "general",
             "",
         )

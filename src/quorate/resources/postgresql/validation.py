@@ -53,7 +53,7 @@ def dry_run_command(settings: Settings, server: Path) -> tuple[tuple[str, ...], 
     """Return the argv and environment of a dry run. It must run as the server's user."""
     given = {name.lower(): value for name, value in settings.parameters.items()} | custom_tls_files(settings)
     files = {name: value for name, value in given.items() if re.fullmatch(r"ssl_\w+_(file|dir)", name) and value}
-    values = _OVERRIDES | {name: str(Path(settings.data_folder, value)) for name, value in files.items()}
+    values = _OVERRIDES | {name: str(Path(settings.data_directory, value)) for name, value in files.items()}
     values["ssl"] = "on" if "ssl_cert_file" in custom_tls_files(settings) else "off"
     options = (f"--{name}={value}" for name, value in values.items())
     environment = {
@@ -61,7 +61,7 @@ def dry_run_command(settings: Settings, server: Path) -> tuple[tuple[str, ...], 
         "ACCESS": "".join(f"{line}\n" for line in (*settings.access, "local all all peer")),
         "IDENT": "".join(f"{line}\n" for line in settings.ident),
     }
-    return shell_command(DRY_RUN_SCRIPT, str(server), settings.data_folder, *options), environment
+    return shell_command(DRY_RUN_SCRIPT, str(server), settings.data_directory, *options), environment
 
 
 def static_errors(settings: Settings) -> str:
@@ -74,13 +74,13 @@ def static_errors(settings: Settings) -> str:
         memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
         if int(size[1]) << _SHIFTS[size[2]] >= memory:
             faults.append(f"shared_buffers is larger than the memory of the node, which has {format_size(memory)}")
-    if settings.wal_folder and Path(settings.wal_folder).is_relative_to(settings.data_folder):
-        faults.append("wal_folder must be outside of data_folder")
+    if settings.wal_directory and Path(settings.wal_directory).is_relative_to(settings.data_directory):
+        faults.append("wal_directory must be outside of data_directory")
     for option in settings.initdb_options:
         if " -" in option:
             faults.append(f'commas must separate the options of initdb in "{option}"')
         elif re.match(r"-[DUX]|--(pgdata|username|waldir)", option):
-            faults.append(f"use the properties data_folder, user and wal_folder instead of {option}")
+            faults.append(f"use the properties data_directory, user and wal_directory instead of {option}")
     return "; ".join(faults)
 
 

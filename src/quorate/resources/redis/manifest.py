@@ -34,7 +34,7 @@ MANIFEST: Final = Manifest(
     keeps_acknowledged_changes=False,
     properties=(
         PropertyDefinition(
-            name="data_folder",
+            name="data_directory",
             holds_data=True,
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
@@ -87,7 +87,7 @@ MANIFEST: Final = Manifest(
 class Settings(msgspec.Struct, frozen=True):
     """The type-specific properties of a Redis resource, as typed values."""
 
-    data_folder: str
+    data_directory: str
     take_over: bool
     port: int
     replication_port: int

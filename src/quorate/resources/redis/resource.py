@@ -70,14 +70,14 @@ class Redis(ReplicatedType):
     @override
     async def has_data(self) -> bool:
         """Return True if the data directory has an append-only file or an RDB snapshot."""
-        return await self._server.has_any_data(self.read_settings(Settings).data_folder)
+        return await self._server.has_any_data(self.read_settings(Settings).data_directory)
 
     @override
     async def create(self) -> None:
         """Create an empty database, or use the one that exists in the data directory."""
         settings = self.read_settings(Settings)
         if settings.take_over and not await self.has_data():
-            raise no_data_error(settings.data_folder)
+            raise no_data_error(settings.data_directory)
         await self._start()
         with _command_errors_as_failure():
             await self._server.require_tls_replication()  # no release 2 replica can have these data yet
@@ -115,7 +115,7 @@ class Redis(ReplicatedType):
     async def _refuse_overwrite(self) -> NoReturn:
         """Stop the server and raise, because Redis would silently overwrite its data with the primary's."""
         await self.offline()
-        raise foreign_database_error(self._server.settings.data_folder)
+        raise foreign_database_error(self._server.settings.data_directory)
 
     async def _wait_for_sync(self) -> None:
         while (state := await self._server.state()) is None or not state.is_synchronized:
@@ -132,7 +132,7 @@ class Redis(ReplicatedType):
         if self._is_primary or not self._server.running or (primary is not None and await self._is_outdated()):
             await self.offline()
             if not await self._server.has_data():
-                directory = self._server.settings.data_folder
+                directory = self._server.settings.data_directory
                 raise CannotComeOnlineHere(f"there is no replica of the database in {directory}")
             await self._start()
         await self._follow(primary)
@@ -316,7 +316,7 @@ class Redis(ReplicatedType):
         await self.seal()
         state = await self._server.state() if self._server.running else None
         if state is None:
-            raise CannotComeOnlineHere(f"there is no replica of the database in {self._server.settings.data_folder}")
+            raise CannotComeOnlineHere(f"there is no replica of the database in {self._server.settings.data_directory}")
         await self._send("REPLICAOF", "NO", "ONE")
         self._is_primary, self._is_standby = True, False
         self._tls_migration.restart_grace_period()

@@ -106,7 +106,7 @@ class Server:
 
     async def has_data(self) -> bool:
         """Return True if the data directory has an append-only file."""
-        return await self._has_any(self.settings.data_folder, "appendonlydir")
+        return await self._has_any(self.settings.data_directory, "appendonlydir")
 
     async def has_any_data(self, directory: str) -> bool:
         """Return True if a directory has Redis data, even in a form that this type cannot use."""
@@ -137,13 +137,13 @@ class Server:
         try:
             await self._ports.require_free()
         finally:  # if a server with our data has the port, that error wins: it is no reason for a failover
-            await require_no_server(ServerKey("redis", self.settings.data_folder, self.settings.user))
+            await require_no_server(ServerKey("redis", self.settings.data_directory, self.settings.user))
         self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
         self._known, self._written_identity = None, ""
         self.is_secured, self.follows_plaintext = await self._prepare(), False
         self._credentials = credentials = await self._current_credentials()
         await self.files.write(self.settings.user, credentials, self._own_password)
-        argv = shell_command(START_SCRIPT, self.settings.data_folder, LOG_FILTER)
+        argv = shell_command(START_SCRIPT, self.settings.data_directory, LOG_FILTER)
         result = await self._call(argv, CONFIGURATION=self._configuration(credentials))
         if result.exit_code != 0:
             raise ResourceFailed(f"Redis was not started: {result.text}")
@@ -162,18 +162,18 @@ class Server:
 
     async def _prepare(self) -> bool:
         """Check the binaries and the data directory. Return True if replication requires TLS, as for new data."""
-        result = await self._call(shell_command(PREPARE_SCRIPT, self.settings.data_folder))
+        result = await self._call(shell_command(PREPARE_SCRIPT, self.settings.data_directory))
         if result.exit_code == EXIT_NO_TLS_SUPPORT:
             raise CannotComeOnlineHere(
                 "Redis on this node was built without TLS, which its replicas need; build it with BUILD_TLS=yes, or: "
                 + install_hint("redis-server")
             )
         if result.exit_code == EXIT_UNRELATED_FILES:
-            directory = self.settings.data_folder
+            directory = self.settings.data_directory
             raise CannotComeOnlineHere(
                 f"{directory} has files, but no append-only file of Redis; to use a dump.rdb, "
                 "start its previous server, "
-                "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty directory"
+                "and run CONFIG SET appendonly yes; otherwise set data_directory to an empty directory"
             )
         if result.exit_code not in {0, EXIT_PLAINTEXT_ALLOWED}:
             raise ResourceFailed(f"Redis was not started: {result.text}")
@@ -253,7 +253,7 @@ class Server:
             await self.follow(None)
         await self.send("ACL", "SETUSER", "default", *(f"-{command}" for command in REPLICATION_COMMANDS))
         await self.send("CLIENT", "KILL", "TYPE", "replica", "USER", "default")
-        result = await self._call(shell_command(MARK_TLS_ONLY_SCRIPT, self.settings.data_folder))
+        result = await self._call(shell_command(MARK_TLS_ONLY_SCRIPT, self.settings.data_directory))
         if result.exit_code != 0:
             raise CommandFailed(result.text)
         self.is_secured = True
@@ -305,7 +305,7 @@ class Server:
         return await self._run_client((*options, *command), self._own_password, secret)
 
     async def _run_client(self, arguments: tuple[str, ...], password: str, secret: str = "") -> str:
-        call = shell_command(SEND_COMMAND_SCRIPT, self.settings.data_folder, *arguments)
+        call = shell_command(SEND_COMMAND_SCRIPT, self.settings.data_directory, *arguments)
         result = await self._call(call, REDISCLI_AUTH=password, LAST_WORD=secret)
         if result.exit_code != 0:
             raise CommandFailed(result.text)
@@ -332,12 +332,12 @@ class Server:
             return None
         self._known = state
         if state.data != self._written_identity:
-            result = await self._call(shell_command(WRITE_DATASET_ID_SCRIPT, self.settings.data_folder, state.data))
+            result = await self._call(shell_command(WRITE_DATASET_ID_SCRIPT, self.settings.data_directory, state.data))
             self._written_identity = state.data if result.exit_code == 0 else ""
         return state
 
     async def _lost_state(self) -> RedisState | None:
-        noted = await self._call(shell_command(READ_DATASET_ID_SCRIPT, self.settings.data_folder))
+        noted = await self._call(shell_command(READ_DATASET_ID_SCRIPT, self.settings.data_directory))
         return infer_lost_state(await self.send(*INFO_COMMAND), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:

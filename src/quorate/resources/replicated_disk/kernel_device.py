@@ -174,7 +174,7 @@ class KernelDrbdDevice(DrbdDevice):
             await self._change_metadata("apply-al")  # after a crash, marks the blocks that may differ
             await run_program(drbd.DRBDSETUP, "new-resource", name, "--on-no-data-accessible=suspend-io")
             await run_program(drbd.DRBDSETUP, "new-minor", name, self._minor, "0")
-            rates = (f"--c-max-rate={settings.copy_rate_mib}M", f"--c-min-rate={settings.copy_rate_mib * 100}K")
+            rates = (f"--c-max-rate={settings.resync_rate_mib}M", f"--c-min-rate={settings.resync_rate_mib * 100}K")
             await self._run_long(
                 drbd.DRBDSETUP, "attach", self._minor, disk, disk, "internal", *DRBD_ATTACH_OPTIONS, *rates
             )

@@ -50,7 +50,7 @@ MANIFEST: Final = Manifest(
             words="name of the node with the valid data, if the disks belong to an existing device of DRBD",
         ),
         number_property(
-            "copy_rate_mib",
+            "resync_rate_mib",
             "highest speed of a resync to a standby that is behind",
             unit="MiB/s",
             default=100,
@@ -70,7 +70,7 @@ class Settings(msgspec.Struct, frozen=True):
     port: int
     file_system: str
     take_over_from: str | None
-    copy_rate_mib: int
+    resync_rate_mib: int
     disk_timeout_ms: int
 
     def takes_over_from(self, node: str) -> bool:

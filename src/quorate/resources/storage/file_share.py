@@ -51,13 +51,13 @@ EXIT_COMMAND_NOT_FOUND: Final = 127
 START_SHARE_SCRIPT: Final = read_script(__file__, "start-share")
 
 DIRECTORY_PROPERTY: Final = PropertyDefinition(
-    name="folder",
+    name="directory",
     kind=PropertyKind.STRING,
     form=PropertyForm.PLAIN_PATH,
     path_use=PathUse.ROOT_PASSES_ON,
     required=True,
     same_on_all_nodes=True,
-    example="folder=/srv/data/files",
+    example="directory=/srv/data/files",
     words="directory that clients can use; it must be below the mount point of its disk",
 )
 READ_ONLY_PROPERTY: Final = PropertyDefinition(
@@ -218,7 +218,7 @@ class FileShare(SandboxedService):
         return RUN_DIRECTORY / self.context.resource_id
 
     async def _write_configuration(self) -> str:
-        directory = str(self.context.properties["folder"])
+        directory = str(self.context.properties["directory"])
         try:
             return await DiskExecutor(f"the disk of {directory}", DISK_TIMEOUT_S).run(
                 lambda: self._write_configuration_blocking(Path(directory))
@@ -235,7 +235,7 @@ class FileShare(SandboxedService):
                 f"there is no directory {directory}; create it on a File System that this resource depends on"
             )
         if directory.resolve() != directory:
-            raise CannotComeOnlineHere(f"{directory} is a link; set folder={directory.resolve()}")
+            raise CannotComeOnlineHere(f"{directory} is a link; set directory={directory.resolve()}")
         top = mount_of(directory).point
         if top == Path("/"):
             raise CannotComeOnlineHere(

@@ -68,7 +68,7 @@ MANIFEST: Final = Manifest(
             words="name of the volume group",
         ),
         PropertyDefinition(
-            name="former_system_id",
+            name="previous_system_id",
             kind=PropertyKind.STRING,
             default="",
             words="system ID of a machine outside of the cluster, if the cluster may take the volume group from it",
@@ -84,7 +84,7 @@ class Settings(msgspec.Struct, frozen=True):
     """The private properties of an LVM Volume Group, as typed values."""
 
     volume_group: str
-    former_system_id: str
+    previous_system_id: str
     reservation: ReservationMode
 
 
@@ -187,10 +187,10 @@ class LvmVolumeGroup(ResourceType):
 
     def _check_first_use(self, settings: Settings, report: _Report) -> None:
         name = settings.volume_group
-        if report.system_id not in ("", self._own_id, settings.former_system_id):
+        if report.system_id not in ("", self._own_id, settings.previous_system_id):
             raise CannotComeOnlineHere(  # the machine may be another node, where the group can start
                 f"volume group {name} belongs to the machine with the system ID {report.system_id}. If this machine "
-                f"does not use it any more, set former_system_id={report.system_id}"
+                f"does not use it any more, set previous_system_id={report.system_id}"
             )
         if report.active:
             raise CannotComeOnlineHere(

@@ -22,7 +22,7 @@ _SEVERITIES: Final[tuple[tuple[AlertSeverity, str], ...]] = (
     ("warning", "warnings and errors"),
     ("error", "only errors"),
 )
-_SETTINGS: Final = ("way", "target", "severity", "server", "user")
+_SETTINGS: Final = ("mode", "target", "severity", "server", "user")
 """The settings that the dialogs show, in the order of the command's options."""
 _TARGETS: Final[dict[AlertMode, str]] = {
     "mail": "Mail address",
@@ -109,7 +109,7 @@ def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, fo
 
 
 def _apply_form(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
-    way = next((one for one, _ in _MODES if one == form.get("way")), current.mode)
+    way = next((one for one, _ in _MODES if one == form.get("mode")), current.mode)
     return replace(
         current,
         mode=way,
@@ -123,7 +123,7 @@ def _options(wanted: NewAlertReceiver, current: NewAlertReceiver) -> Iterator[st
     """Yield the CLI options that turn `current` into `wanted`."""
     for name in _SETTINGS:
         if getattr(wanted, name) != getattr(current, name):
-            yield from ("--mode" if name == "way" else f"--{name}", getattr(wanted, name) or "-")
+            yield from ("--mode" if name == "mode" else f"--{name}", getattr(wanted, name) or "-")
     for name in wanted.secrets:
         yield from ("--secret-file", f"{name}=FILE")
 
@@ -133,7 +133,7 @@ def _fields(wanted: NewAlertReceiver, stored: Collection[str] = ()) -> tuple[For
     way, server_hint = wanted.mode, "HOST:PORT; empty: that of the node that sends the alert"
     users = {"mail": "User at the mail server", "command": "User who runs the program"}
     return (
-        FormField("way", "Gets messages by", way, _MODES),
+        FormField("mode", "Gets messages by", way, _MODES),
         FormField("target", _TARGETS[way], wanted.target),
         FormField("severity", "Is told about", wanted.severity, _SEVERITIES),
         *((FormField("server", "Mail server", wanted.server, hint=server_hint),) if way == "mail" else ()),

@@ -41,7 +41,7 @@ MAX_NODE_COLUMNS: Final = 16
 _PLACEMENT: Final = {
     "priority": "Priority",
     "preferred_site": "Preferred site",
-    "needs_copy_of": "Needs an instance of",
+    "needs_instance_of": "Needs an instance of",
     "affinity_class_names": "Runs with",
     "anti_affinity_class_names": "Runs apart from",
     "demand": "Requires",

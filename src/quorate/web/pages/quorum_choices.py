@@ -49,7 +49,7 @@ QUORUM_CHOICES: Final = (
         "192.0.2.50:7410",
     ),
     QuorumChoice(
-        "folder",
+        "directory",
         "A shared directory votes, too",
         "a directory on a share that every node mounts under the same path",
         "node_and_disk_majority",

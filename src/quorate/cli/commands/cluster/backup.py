@@ -155,7 +155,7 @@ def show_snapshot(session: Session, path: str | None) -> None:
 
     copy_path = Path(path) if path is not None else FilePaths.from_environment().store_snapshot
     if path is None and not copy_path.exists():
-        raise Refused([error("copy_missing", where=str(copy_path), file=copy_path)])
+        raise Refused([error("snapshot_missing", where=str(copy_path), file=copy_path)])
     found = read_valid_backup(copy_path)[0]
     shown = summarize_snapshot(found, _age_s(found.manifest.at, copy_path))
     if session.as_json:
@@ -172,7 +172,7 @@ def _age_s(at: str, copy_path: Path) -> float:
         return (datetime.now(UTC) - datetime.fromisoformat(at)).total_seconds()
     except (ValueError, TypeError, OverflowError) as problem:
         raise Refused(
-            [error("copy_time_damaged", where=str(copy_path), file=copy_path, time=quote_name(at))]
+            [error("snapshot_time_damaged", where=str(copy_path), file=copy_path, time=quote_name(at))]
         ) from problem
 
 

@@ -52,13 +52,13 @@ def support_bundle(session: Session, target: str | None, since_s: int, limit_mb:
 
     path = Path(target or f"quorate-support-{datetime.now().astimezone():%Y%m%d-%H%M%S}.tar.gz")
     if path.exists() or not path.absolute().parent.is_dir():
-        raise Refused([error("support_target_unfit", where="to", path=path)])
+        raise Refused([error("support_target_unusable", where="to", path=path)])
     archive = SupportArchive(session.cluster, limit_mb << 20, now_s() - since_s, echo_progress)
     archive.collect()
     try:
         archive.write(path)
     except OSError as problem:
-        raise Refused([error("support_target_unfit", where="to", path=path)]) from problem
+        raise Refused([error("support_target_unusable", where="to", path=path)]) from problem
     if session.as_json:
         return session.print_json({"path": str(path), "missing": archive.missing, "files": sorted(archive.files)})
     for line in archive.missing:

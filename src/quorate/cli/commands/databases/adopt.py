@@ -14,11 +14,11 @@ from quorate.cli.session import Session, change_command, reject_empty
 @click.option("--node", required=True, callback=reject_empty, metavar="NODE", help="Use the data on this node.")
 @click.option(
     "--directory",
-    "folder",
+    "directory",
     default="",
     callback=reject_empty,
     metavar="PATH",
-    help="Use the data in this directory. Its path must be that of data_folder, followed by a dot and a word.",
+    help="Use the data in this directory. Its path must be that of data_directory, followed by a dot and a word.",
 )
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @change_command

@@ -156,7 +156,7 @@ def _start_cluster(made: Lab) -> None:
         recipe.wait_until_up()
     except LabError as failure:
         print_problem(failure.problem)
-        raise LabError("lab_incomplete", lab=made.plan.name, folder=made.directory) from failure
+        raise LabError("lab_incomplete", lab=made.plan.name, directory=made.directory) from failure
 
 
 def _interrupt(number: int, _: object) -> NoReturn:

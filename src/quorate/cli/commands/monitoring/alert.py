@@ -120,13 +120,13 @@ def create(
     from quorate.model.problems import Refused, error
     from quorate.schema.alerts import NewAlertReceiver
 
-    ways = {way: target for way, target in (("mail", mail), ("webhook", webhook), ("command", command)) if target}
-    if len(ways) != 1:
-        raise Refused([error("alert_way_missing")])
-    ((way, target),) = ways.items()
+    modes = {mode: target for mode, target in (("mail", mail), ("webhook", webhook), ("command", command)) if target}
+    if len(modes) != 1:
+        raise Refused([error("alert_mode_missing")])
+    ((mode, target),) = ways.items()
     request = NewAlertReceiver(
         name=name,
-        mode=way,  # type: ignore[arg-type]
+        mode=mode,  # type: ignore[arg-type]
         target=_dash_to_empty(target) or "",
         severity=severity or "warning",  # type: ignore[arg-type]
         kinds=kinds,
@@ -144,7 +144,7 @@ def create(
 @alert.command("set")
 @click.argument("name", metavar="RECEIVER")
 @click.option(
-    "--mode", "way", type=click.Choice(["mail", "webhook", "command"]), help="New delivery mode. Also needs --target."
+    "--mode", "mode", type=click.Choice(["mail", "webhook", "command"]), help="New delivery mode. Also needs --target."
 )
 @click.option(
     "--target",
@@ -158,7 +158,7 @@ def create(
 def change(
     session: Session,
     name: str,
-    way: str | None,
+    mode: str | None,
     target: str | None,
     severity: str | None,
     kinds: tuple[str, ...],
@@ -180,7 +180,7 @@ def change(
     from quorate.schema.alerts import AlertReceiverChange
 
     request = AlertReceiverChange(
-        mode=way,  # type: ignore[arg-type]
+        mode=mode,  # type: ignore[arg-type]
         target=_dash_to_empty(target),
         severity=severity,  # type: ignore[arg-type]
         kinds=() if kinds == ("all",) else kinds or None,

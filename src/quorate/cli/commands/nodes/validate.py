@@ -169,7 +169,7 @@ def _has_endpoints(endpoint: str) -> bool:
     try:
         return bool(find_endpoints(endpoint))
     except NoConnection as failure:
-        if any(problem.code not in {"no_cluster_here", "service_not_answering"} for problem in failure.problems):
+        if any(problem.code not in {"no_cluster_here", "daemon_not_responding"} for problem in failure.problems):
             raise
         return False
 

@@ -50,14 +50,14 @@ def group() -> None:
 )
 @click.option(
     "--instances",
-    "copies",
+    "instances",
     metavar="NUMBER|all",
     callback=reject_empty,
     help="Clone the group: run this many instances, or one on every node. Default: 1.",
 )
 @change_command
 def create(
-    session: Session, name: str, preferred: str, failback: str | None, properties: tuple[str, ...], copies: str | None
+    session: Session, name: str, preferred: str, failback: str | None, properties: tuple[str, ...], instances: str | None
 ) -> None:
     r"""Create an empty group that is offline.
 
@@ -71,7 +71,7 @@ def create(
     from quorate.model.common_properties import GROUP_SCHEMA, find_common_property
     from quorate.schema.groups import NewGroup
 
-    properties += (f"copies={copies}",) if copies is not None else ()
+    properties += (f"instances={instances}",) if instances is not None else ()
     request = NewGroup(
         name=name,
         preferred_owners=split_names(preferred),

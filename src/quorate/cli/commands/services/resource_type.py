@@ -164,8 +164,8 @@ def check_type(
 
     \b
     Example:
-      quorate resource type check ./static_site.py --set folder=/srv/www
-      sudo quorate resource type check ./static_site.py --set folder=/srv/www --lab
+      quorate resource type check ./static_site.py --set directory=/srv/www
+      sudo quorate resource type check ./static_site.py --set directory=/srv/www --lab
       sudo quorate resource type check ./my_database.py --lab --write ./write.sh --read ./read.sh
     """
     import asyncio

@@ -34,15 +34,15 @@ if TYPE_CHECKING:
 TEMPLATE_OPTIONS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
 """The options that choose a service template. Without one, the group has only a disk, an address, or both."""
 REPLICATED_DISK_PROPERTY_PATTERN: Final = re.compile(
-    r"(minor|take_over_from|copy_rate_mib|disk_timeout_ms|device@[^=]+)="
+    r"(minor|take_over_from|resync_rate_mib|disk_timeout_ms|device@[^=]+)="
 )
 """Matches the properties that belong to the replicated disk, not to the server."""
 DATA_LOCATION_PROPERTIES: Final = (
-    "data_folder",
-    "wal_folder",
+    "data_directory",
+    "wal_directory",
     "device",
     "volume_group",
-    "folder",
+    "directory",
     "volumes",
     "definition",
 )
@@ -200,7 +200,7 @@ def _select_template(given: Mapping[str, str | bool]) -> tuple[ServiceTemplate, 
         needed += ["--address", *(["--cloud"] if given.keys() & {"--route-tables", "--cloud-command"} else [])]
     command = click.get_current_context().command_path
     if "--instances" in given and all(one.option != "--instances" for one in template.questions):
-        raise Refused([error("service_without_copies", option=f"--{template.key}")])
+        raise Refused([error("service_cannot_be_cloned", option=f"--{template.key}")])
     if missing := [option for option in dict.fromkeys(needed) if option not in given]:
         raise Refused([error("option_missing", command=command, option=option) for option in missing])
     return template, {
@@ -313,7 +313,7 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
     fronts = [
         one
         for one in session.fetch(GroupList, "groups", query={"text": f"{group.name}-address"}).groups
-        if one.name == f"{group.name}-address" and one.properties.get("needs_copy_of") == [group.name]
+        if one.name == f"{group.name}-address" and one.properties.get("needs_instance_of") == [group.name]
     ]
     places = [place for one in (group, *fronts) for place in _data_locations(session, one)]
     kept = (warning("data_kept", group=group.name, places="; ".join(places)),) if places else ()

@@ -75,12 +75,12 @@ class DataAdopter:
 
         Raise ResourceFailed if it cannot be used as the resource's data.
         """
-        data, named = Path(settings.data_folder), Path(directory or settings.data_folder)
+        data, named = Path(settings.data_directory), Path(directory or settings.data_directory)
 
         def work() -> AdoptableData:
             if named != data and (named.parent != data.parent or not named.name.startswith(f"{data.name}.")):
                 raise ResourceFailed(f"{named} is not beside the data directory; give it a name such as {data}.new")
-            there = replace(settings, data_folder=str(named))
+            there = replace(settings, data_directory=str(named))
             if not (version := data_version(there)) or not (named / "global/pg_control").exists():
                 raise ResourceFailed(f"{named} has no database")
             if Path(f"{named}{INCOMPLETE_MARKER_SUFFIX}").exists():
@@ -108,7 +108,7 @@ class DataAdopter:
         The server must be stopped. The previous data is kept in a sibling directory. After a crash, a second call
         finishes the job.
         """
-        data = settings.data_folder
+        data = settings.data_directory
         directory, current = adoption.folder or data, await self.origin(data)
         if current.number == adoption.number and not await self.run_io(Path(directory).exists):
             return current.used_timeline
@@ -125,12 +125,12 @@ class DataAdopter:
 
     async def has_discarded_database(self, settings: Settings, given_up: Collection[str]) -> bool:
         """Return True if the data directory's system identifier is in `given_up`. Needs no PostgreSQL binaries."""
-        return bool(given_up) and await self.run_io(lambda: read_system_id(settings.data_folder)) in given_up
+        return bool(given_up) and await self.run_io(lambda: read_system_id(settings.data_directory)) in given_up
 
     async def discard(self, settings: Settings) -> None:
         """Invalidate the data directory (mark it incomplete, delete PG_VERSION) to force a new base backup."""
         await self._directories.mark_incomplete(settings)
-        await self._server.run("/bin/rm", "-f", f"{settings.data_folder}/PG_VERSION")
+        await self._server.run("/bin/rm", "-f", f"{settings.data_directory}/PG_VERSION")
 
 
 def read_system_id(directory: str) -> str | None:

@@ -99,7 +99,7 @@ async def archive_missing_segments(repository: Repository, wal: WalState, backup
             name[:24] for name in await repository.list_archive(backup.database, directory) if name[24:25] == "-"
         }
         for name in sorted({*names} - archived):
-            arguments = (repository.settings.data_folder, name, str(segment_start_lsn(name, wal.segment_bytes)))
+            arguments = (repository.settings.data_directory, name, str(segment_start_lsn(name, wal.segment_bytes)))
             result = await repository.shell(ARCHIVE_PUSH_SCRIPT, repository.wrapper, *arguments)
             if result.exit_code not in {0, EXIT_SEGMENT_MISSING}:
                 raise ResourceFailed(f"{name} cannot be archived: {result.text}")

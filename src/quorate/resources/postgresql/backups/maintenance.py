@@ -176,7 +176,7 @@ class RepositoryMaintainer:
             )
             writer, origin = (
                 await repository.read_writer(catalog),
-                await self._other.origin(repository.settings.data_folder),
+                await self._other.origin(repository.settings.data_directory),
             )
             wal = parse_wal_state(await self._query(WAL_STATE_QUERY))
             allowed = repository_access(record, writer, catalog, wal.system_id, origin)
@@ -298,7 +298,7 @@ class RepositoryMaintainer:
         if is_new := not catalog.databases or catalog.databases[-1].system_id != wal.system_id:
             await repository.run("stanza-upgrade" if catalog.databases else "stanza-create")
             catalog = await repository.catalog()
-        name = f"the database in {repository.settings.data_folder[-50:]} on {self._context.node}"
+        name = f"the database in {repository.settings.data_directory[-50:]} on {self._context.node}"
         database = catalog.databases[-1]
         writer = replace(known or RepositoryWriter(), id=record.writer, name=name, timeline=timeline, origin=origin)
         if known is None or database.newest_segment[:8] > f"{timeline:08X}":

@@ -125,7 +125,7 @@ class BackupManager:
     async def _configure(self) -> None:
         # The server keeps its port and data directory until it restarts.
         running = self._server.settings
-        wanted = replace(self._settings(), port=running.port, data_folder=running.data_folder, user=running.user)
+        wanted = replace(self._settings(), port=running.port, data_directory=running.data_directory, user=running.user)
         await self._repository.configure(wanted if self._server.running else self._settings(), self._before_change)
 
     async def _before_change(self) -> None:

@@ -78,12 +78,12 @@ class PointInTimeRecovery:
         settings = self._settings
         arguments = [
             f"--set={self._backup.info.name}",
-            f"--pg1-path={settings.data_folder}",
+            f"--pg1-path={settings.data_directory}",
             "--type=none",
             "--no-delta",
         ]
         arguments += [f"--tablespace-map={number}={directory}" for number, directory in tablespaces.items()]
-        arguments += [f"--link-map=pg_wal={settings.wal_folder}"] if settings.wal_folder else []
+        arguments += [f"--link-map=pg_wal={settings.wal_directory}"] if settings.wal_directory else []
         await self._repository.run("--repo=1", *arguments, "restore", limit_ms=BACKUP_RESTORE_TIMEOUT_MS)
 
     async def replay_wal(self, target: RestoreTarget, history: TimelineHistory, must_reach: int = 0) -> RecoveryResult:
@@ -116,7 +116,7 @@ class PointInTimeRecovery:
             before = f"; restore to a time before {format_time(last_s)}" if last_s else ""
             raise ResourceFailed(f"the archive has a gap at {segment_name(timeline, end, segment_bytes)}{before}")
         arguments = (segment_name(timeline, end, segment_bytes), str(end % segment_bytes), str(segment_bytes))
-        cut = await self._repository.shell(TRUNCATE_WAL_SCRIPT, self._settings.data_folder, *arguments)
+        cut = await self._repository.shell(TRUNCATE_WAL_SCRIPT, self._settings.data_directory, *arguments)
         if cut.exit_code != 0:
             raise ResourceFailed(f"the WAL after the target cannot be cut off: {cut.text}")
         next_s = _time_after(r"stopping before \w+ of transaction \d+, time", output)
@@ -124,7 +124,7 @@ class PointInTimeRecovery:
 
     async def verify(self) -> None:
         """Start the restored database without network or archiving, and read all tables. It is unusable afterwards."""
-        arguments = (str(self._programs), self._settings.data_folder, PGOPTIONS, *self._options(_ISOLATED))
+        arguments = (str(self._programs), self._settings.data_directory, PGOPTIONS, *self._options(_ISOLATED))
         end = await self._repository.shell(
             READ_ALL_TABLES_SCRIPT, *arguments, timeout_ms=BACKUP_RESTORE_TIMEOUT_MS, has_network=False
         )
@@ -144,7 +144,7 @@ class PointInTimeRecovery:
     async def _run(self, timeline: int, stop: str) -> str:
         """Run a server that accepts no connections until it exits. Return its last log messages."""
         settings = self._settings
-        fetch = ("/bin/sh", self._repository.wrapper, f"--pg1-path={settings.data_folder}", "--no-archive-async")
+        fetch = ("/bin/sh", self._repository.wrapper, f"--pg1-path={settings.data_directory}", "--no-archive-async")
         values = {
             # PostgreSQL treats a failure as the end of the archive, unless the exit status is above 125.
             "restore_command": f"{shlex.join(fetch)} archive-get %f %p || exit $(($? == 1 ? 1 : 255))",
@@ -154,12 +154,12 @@ class PointInTimeRecovery:
         arguments = (*self._options(values), f"--recovery_target_{stop}")
         server = str(self._programs / "postgres")
         end = await self._repository.shell(
-            RECOVER_SCRIPT, server, settings.data_folder, *arguments, timeout_ms=BACKUP_RESTORE_TIMEOUT_MS
+            RECOVER_SCRIPT, server, settings.data_directory, *arguments, timeout_ms=BACKUP_RESTORE_TIMEOUT_MS
         )
         return end.output
 
     async def _recovery_end(self) -> tuple[int, int, int]:
-        end = await self._repository.shell(CONTROL_DATA_SCRIPT, str(self._programs), self._settings.data_folder)
+        end = await self._repository.shell(CONTROL_DATA_SCRIPT, str(self._programs), self._settings.data_directory)
         if end.exit_code != 0:
             raise ResourceFailed(f"the state of the restored database cannot be read: {end.text}")
         values = {name: value.strip() for name, _, value in (line.partition(":") for line in end.output.splitlines())}

@@ -149,11 +149,11 @@ class Repository:
         own = (
             f"lock-path={run}/{SOCKET_DIRECTORY}/locks",
             f"[{stanza}]",
-            f"pg1-path={settings.data_folder}",
+            f"pg1-path={settings.data_directory}",
             f"pg1-port={settings.port}",
             f"pg1-socket-path={run}/{SOCKET_DIRECTORY}",
         )
-        programs = settings.program_folder or self._directories.bindir  # a node without data has no bindir yet
+        programs = settings.bin_directory or self._directories.bindir  # a node without data has no bindir yet
         variables = (f"PATH={programs}:{PGBACKREST_SEARCH_PATH}", f"PGOPTIONS={PGOPTIONS}")
         argv = shlex.join(("env", *variables, "pgbackrest", f"--stanza={stanza}"))
         wrapper = f'exec {argv} --config="${{QUORATE_PGBACKREST:-{run}/{CONFIG_FILE}}}" "$@"\n'

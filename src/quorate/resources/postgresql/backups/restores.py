@@ -56,7 +56,7 @@ class RestoreRunner:
         """Run all preflight checks for a restore, and return its plan. Change nothing."""
         settings = self._repository.settings
         if request.will_adopt:
-            await self._other.run_io(lambda: require_renamable(Path(settings.data_folder)))
+            await self._other.run_io(lambda: require_renamable(Path(settings.data_directory)))
         restore_plan = await plan_restore(self._repository, record, request)
         backup = restore_plan.backup
         await self._recovery(settings, backup)
@@ -64,13 +64,13 @@ class RestoreRunner:
             "stop the group and rename this directory",
             "a node without the original, which uses this directory",
         )
-        await self._other.run_io(lambda: _require_tablespaces(settings.data_folder, backup, own))
+        await self._other.run_io(lambda: _require_tablespaces(settings.data_directory, backup, own))
         for directory in (
             request.other_directories if restore_plan.is_foreign else ()
         ):  # the original may have a replica on this node
             if await self._other.run_io(partial(read_system_id, directory)) == backup.database.system_id:
                 await self._other.run_io(partial(_require_tablespaces, directory, backup, other))
-        directories = (_sibling_settings(settings, request.id).data_folder, *backup.tablespaces.values())
+        directories = (_sibling_settings(settings, request.id).data_directory, *backup.tablespaces.values())
         if not await self._other.run_io(
             lambda: _unfinished_job_ids(settings)
         ):  # a restore deletes these, then rechecks
@@ -85,7 +85,7 @@ class RestoreRunner:
             settings = self._repository.settings
             await self._drop_unfinished(settings)
             restore_plan, there = await self.plan(record, request), _sibling_settings(settings, request.id)
-            directories = (there.data_folder, there.wal_folder, *restore_plan.backup.tablespaces.values())
+            directories = (there.data_directory, there.wal_directory, *restore_plan.backup.tablespaces.values())
             self._is_clean = False
             try:
                 found = await self._run_while_space_left(
@@ -127,8 +127,8 @@ class RestoreRunner:
             for number, directory in backup.tablespaces.items()
         }
         recovery = await self._recovery(there, backup)
-        if await self._other.run_io(Path(there.data_folder).exists):
-            raise ResourceFailed(f"{there.data_folder} exists already")
+        if await self._other.run_io(Path(there.data_directory).exists):
+            raise ResourceFailed(f"{there.data_directory} exists already")
         await self._directories.mark_incomplete(there, tablespaces.values())
         report(f"restoring backup {backup.info.name}")
         await recovery.restore_files(tablespaces)
@@ -139,9 +139,9 @@ class RestoreRunner:
             report("reading all tables")
             await recovery.verify()
         else:
-            await self._write_origin(there.data_folder, restore_plan.history.timeline)
+            await self._write_origin(there.data_directory, restore_plan.history.timeline)
         return AdoptableData(
-            directory=there.data_folder,
+            directory=there.data_directory,
             version=backup.info.version,
             backup=backup.info.name,
             last_commit_s=done.last_commit_s,
@@ -177,7 +177,7 @@ class RestoreRunner:
         return ReplicaPosition(primary.system_id, (done.timeline, done.end_lsn))
 
     async def _recovery(self, settings: Settings, backup: Backup) -> PointInTimeRecovery:
-        named = replace(settings, data_folder=f"backup {backup.info.name}")  # for the error message
+        named = replace(settings, data_directory=f"backup {backup.info.name}")  # for the error message
         programs = await self._other.run_io(lambda: find_bindir(named, backup.info.version))
         return PointInTimeRecovery(self._repository, settings, programs, backup)
 
@@ -196,7 +196,7 @@ class RestoreRunner:
 
 
 def _unfinished_job_ids(settings: Settings) -> list[str]:
-    data = Path(settings.data_folder)
+    data = Path(settings.data_directory)
     begin = f"{data.name}.{RESTORE_DIRECTORY_SUFFIX}"
     return [
         note.name.removeprefix(begin).removesuffix(INCOMPLETE_MARKER_SUFFIX)
@@ -207,9 +207,9 @@ def _unfinished_job_ids(settings: Settings) -> list[str]:
 def _sibling_settings(settings: Settings, job: str) -> Settings:
     data, log = (
         directory and f"{directory}.{RESTORE_DIRECTORY_SUFFIX}{job}"
-        for directory in (settings.data_folder, settings.wal_folder)
+        for directory in (settings.data_directory, settings.wal_directory)
     )
-    return replace(settings, data_folder=data, wal_folder=log)
+    return replace(settings, data_directory=data, wal_directory=log)
 
 
 def _remove_empty(directories: list[str]) -> None:

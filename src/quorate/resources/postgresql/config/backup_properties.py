@@ -53,7 +53,7 @@ BACKUP_PROPERTIES: Final = (
         takes_effect=ApplyTime.AT_ONCE,
     ),
     PropertyDefinition(
-        name="copy_from_backup",
+        name="rebuild_from_backup",
         kind=PropertyKind.BOOLEAN,
         default=False,
         words="true if a replica that needs a base backup first tries the newest backup, to spare the primary",

@@ -23,23 +23,23 @@ def find_bindir(settings: Settings, data_version: str, root: Path = Path("/")) -
 
     So installing a newer PostgreSQL does not affect an existing database. Raises BinariesNotFound.
     """
-    directories = [Path(settings.program_folder)] if settings.program_folder else _usual_directories(root)
+    directories = [Path(settings.bin_directory)] if settings.bin_directory else _usual_directories(root)
     installed = {_version_in(directory): directory for directory in reversed(directories)}
     wanted = (data_version,) if data_version else reversed(SUPPORTED_VERSIONS)
     for version in wanted:
         if version in SUPPORTED_VERSIONS and version in installed:
             return installed[version]
     where, supported = (
-        settings.program_folder or "this node",
+        settings.bin_directory or "this node",
         f"PostgreSQL {SUPPORTED_VERSIONS[0]} to {SUPPORTED_VERSIONS[-1]}",
     )
     if not data_version:
-        raise BinariesNotFound(f"{where} has none of {supported}; install it, or set program_folder")
-    has = f"{settings.data_folder} has data of PostgreSQL {data_version}"
+        raise BinariesNotFound(f"{where} has none of {supported}; install it, or set bin_directory")
+    has = f"{settings.data_directory} has data of PostgreSQL {data_version}"
     if data_version in SUPPORTED_VERSIONS:
-        raise BinariesNotFound(f"{has}, but {where} does not have this version; install it, or set program_folder")
+        raise BinariesNotFound(f"{has}, but {where} does not have this version; install it, or set bin_directory")
     raise BinariesNotFound(
-        f"{has}, but this type needs {supported}; upgrade them with pg_upgrade, or set another data_folder"
+        f"{has}, but this type needs {supported}; upgrade them with pg_upgrade, or set another data_directory"
     )
 
 

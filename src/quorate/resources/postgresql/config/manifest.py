@@ -30,7 +30,7 @@ MANIFEST: Final = Manifest(
     restarts_after_embedded_failure=False,
     properties=(
         PropertyDefinition(
-            name="data_folder",
+            name="data_directory",
             holds_data=True,
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
@@ -40,7 +40,7 @@ MANIFEST: Final = Manifest(
             "a change moves no data, so take the group offline and move them on every node",
         ),
         PropertyDefinition(
-            name="program_folder",
+            name="bin_directory",
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
             path_use=PathUse.USER_ONLY,
@@ -50,7 +50,7 @@ MANIFEST: Final = Manifest(
             takes_effect=_AT_ONCE,
         ),
         PropertyDefinition(
-            name="wal_folder",
+            name="wal_directory",
             holds_data=True,
             kind=PropertyKind.STRING,
             form=PropertyForm.PLAIN_PATH,
@@ -120,7 +120,7 @@ MANIFEST: Final = Manifest(
         *(
             replace(ms_property(name, words, default=30_000, minimum=minimum), takes_effect=_AT_ONCE)
             for name, words, minimum in (
-                ("stop_limit_ms", "longest time for a normal stop; after it, PostgreSQL is killed", 0),
+                ("stop_timeout_ms", "longest time for a normal stop; after it, PostgreSQL is killed", 0),
                 (
                     "disk_timeout_ms",
                     "longest time for a small write; after it, the primary's disk counts as hanging",
@@ -135,9 +135,9 @@ MANIFEST: Final = Manifest(
 class Settings(msgspec.Struct, frozen=True):
     """The type-specific properties of a PostgreSQL resource, as typed values."""
 
-    data_folder: str
-    program_folder: str
-    wal_folder: str
+    data_directory: str
+    bin_directory: str
+    wal_directory: str
     initdb_options: list[str]
     take_over: bool
     port: int
@@ -151,9 +151,9 @@ class Settings(msgspec.Struct, frozen=True):
     backup_schedule: str
     full_backup_schedule: str
     verify_schedule: str
-    copy_from_backup: bool
+    rebuild_from_backup: bool
     user: str
-    stop_limit_ms: int
+    stop_timeout_ms: int
     disk_timeout_ms: int
 
     @property

@@ -80,7 +80,7 @@ class HistoryArchiver:
 
     async def _offer(self, timeline: int, history: str, *, is_marked: bool) -> None:
         if not is_marked:
-            directory, text = self._server.settings.data_folder, derive_history_file(history, timeline)
+            directory, text = self._server.settings.data_directory, derive_history_file(history, timeline)
             result = await self._server.run(
                 *shell_command(QUEUE_HISTORY_FILE_SCRIPT, directory, history_file_name(timeline), text)
             )
@@ -91,7 +91,7 @@ class HistoryArchiver:
     async def _withdraw(self, timeline: int, archived: int) -> None:
         """Withdraw a file from the queue. Otherwise the archiver would retry it forever, and archive nothing else."""
         assert self._missing is not None
-        name, directory = history_file_name(timeline), self._server.settings.data_folder
+        name, directory = history_file_name(timeline), self._server.settings.data_directory
         await self._server.run("/bin/rm", "-f", f"{directory}/pg_wal/archive_status/{name}.ready")
         await self._server.query(statements.RELOAD_SQL)
         del self._offered_at[timeline]

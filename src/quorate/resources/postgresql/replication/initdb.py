@@ -20,14 +20,14 @@ async def create_database(context: Context, folders: DirectoryManager, server: S
     """Run initdb in a data directory that has no database. Raise CannotComeOnlineHere or ResourceFailed."""
     settings = server.settings
     if settings.take_over and not await folders.has_database(settings):
-        raise no_data_error(settings.data_folder)
+        raise no_data_error(settings.data_directory)
     was_interrupted = not (await folders.inspect(settings)).is_complete
     directories = await folders.mark_incomplete(settings)
     if was_interrupted:
         await server.run(*shell_command(EMPTY_DIRECTORIES_SCRIPT, *directories))
     usual = ("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--wal-segsize", WAL_SEGMENT_SIZE_MIB)
-    log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
-    fixed = ("--pgdata", settings.data_folder, "--username", settings.user, *log)
+    log = ("--waldir", settings.wal_directory) if settings.wal_directory else ()
+    fixed = ("--pgdata", settings.data_directory, "--username", settings.user, *log)
     step = server.run("initdb", *usual, *settings.initdb_options, *fixed, limit_ms=600_000)  # the last option wins
     result = await wait_with_progress(context, "creating the database", step)
     await server.kill()

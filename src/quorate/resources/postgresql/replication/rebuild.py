@@ -99,7 +99,7 @@ class Rebuilder:
                 for (directory,) in await self._query(primary, TABLESPACE_PATHS_QUERY, timeout_s=QUERY_TIMEOUT_S)
             ]
             result = await self._server.run(
-                *shell_command(CREATE_TABLESPACES_SCRIPT, self._server.settings.data_folder, *directories)
+                *shell_command(CREATE_TABLESPACES_SCRIPT, self._server.settings.data_directory, *directories)
             )
             if result.exit_code != 0:
                 user = self._server.settings.user
@@ -186,7 +186,7 @@ class Rebuilder:
         source = remote_conninfo(primary, self._logins.accepted, self._server.settings, str(self._directories.run))
         directories = await self._directories.mark_incomplete(self._server.settings, tablespaces)
         reason = await self._rewind(source) if found.usable else "there was no usable replica"
-        if reason and self._server.settings.copy_from_backup:
+        if reason and self._server.settings.rebuild_from_backup:
             await self._empty("restoring a backup", directories)
             reason = "" if await from_backup() else reason
         if reason:
@@ -198,7 +198,7 @@ class Rebuilder:
         if wanted is None:
             raise ResourceFailed(self.refusal or f"{primary.node} does not say which database it has")
         if own.system_id != wanted.system_id:
-            raise foreign_database_error(self._server.settings.data_folder)
+            raise foreign_database_error(self._server.settings.data_directory)
 
     async def _rewind(self, source: str) -> str:
         """Run pg_rewind. Return why it could not be used, or "" on success."""
@@ -206,14 +206,14 @@ class Rebuilder:
         await self._remove_lock_and_files("standby.signal")  # after a crash, pg_rewind starts a server
         if not (await self._server.control_data()).has_checkpoint:
             await self._recover()  # otherwise pg_rewind would compare an earlier timeline
-        arguments = ("--target-pgdata", settings.data_folder, "--source-server", source, "--config-file", file)
+        arguments = ("--target-pgdata", settings.data_directory, "--source-server", source, "--config-file", file)
         result = await self._run("copying the differences", "pg_rewind", *arguments)
         if result.exit_code != 0:
             return f"the differences cannot be copied ({result.text})"
         # pg_rewind compares only timelines. If it finds nothing to do, the WAL records that recovery has just written
         # here remain, although the primary has different ones at those LSNs. It writes `backup_label` only if it has
         # actually rewound.
-        copied = await self._server.run("/usr/bin/test", "-e", f"{settings.data_folder}/backup_label")
+        copied = await self._server.run("/usr/bin/test", "-e", f"{settings.data_directory}/backup_label")
         return "" if copied.exit_code == 0 else "pg_rewind found no differences, which does not prove equal data"
 
     async def leave_standby_mode(self) -> None:
@@ -227,7 +227,7 @@ class Rebuilder:
     async def _remove_lock_and_files(self, *files: str) -> None:
         """Remove a stale lock file and `files` from the data directory. Raise ResourceProblem if it is in use."""
         await self._server.remove_stale_lock()
-        result = await self._server.run(*shell_command(REMOVE_FILES_SCRIPT, self._server.settings.data_folder, *files))
+        result = await self._server.run(*shell_command(REMOVE_FILES_SCRIPT, self._server.settings.data_directory, *files))
         if result.exit_code != 0:
             raise ResourceFailed(result.text)
 
@@ -236,7 +236,7 @@ class Rebuilder:
         await self._run(detail, *shell_command(EMPTY_DIRECTORIES_SCRIPT, *directories))
 
     async def _recover(self) -> CallEnd:
-        directories = (self._server.settings.data_folder, str(self._directories.run))
+        directories = (self._server.settings.data_directory, str(self._directories.run))
         return await self._run(
             "replaying the WAL", *shell_command(CRASH_RECOVERY_SCRIPT, *directories, self._server.binary)
         )
@@ -244,10 +244,10 @@ class Rebuilder:
     async def _base_backup(self, primary: Replica, source: str, directories: tuple[str, ...]) -> None:
         detail, settings = f"copying all data of {primary.node}", self._server.settings
         await self._empty(detail, directories)
-        log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
+        log = ("--waldir", settings.wal_directory) if settings.wal_directory else ()
         arguments = (
             "--pgdata",
-            settings.data_folder,
+            settings.data_directory,
             *log,
             "--checkpoint",
             "fast",

@@ -19,7 +19,7 @@ MARK_STANDBY_SCRIPT: Final = read_script(__file__, "mark-standby", STANDBY_MARK=
 def stale_data_error(server: Server) -> CannotComeOnlineHere:
     """Return the error for a data directory that is older than the WAL position that this node once reported."""
     return CannotComeOnlineHere(
-        f"the data in {server.settings.data_folder} are older than those that this node had before"
+        f"the data in {server.settings.data_directory} are older than those that this node had before"
     )
 
 
@@ -39,5 +39,5 @@ async def check_recovered_position(
     if state.position.order < reached:
         await server.kill()
         if not standby:  # crash recovery has written records that diverge from the real WAL
-            await server.run(*shell_command(MARK_STANDBY_SCRIPT, server.settings.data_folder))
+            await server.run(*shell_command(MARK_STANDBY_SCRIPT, server.settings.data_directory))
         raise stale_data_error(server)

@@ -82,10 +82,10 @@ class DirectoryManager:
 
         def work() -> DataDirectoryState:
             version, is_complete = data_version(settings), not _marker_path(settings).exists()
-            if (version, settings.program_folder) != self._found_for or not version:
-                self.bindir, self._found_for = find_bindir(settings, version), (version, settings.program_folder)
+            if (version, settings.bin_directory) != self._found_for or not version:
+                self.bindir, self._found_for = find_bindir(settings, version), (version, settings.bin_directory)
             self.version = version
-            mark, signal = (Path(settings.data_folder, name).exists() for name in (STANDBY_MARKER, "standby.signal"))
+            mark, signal = (Path(settings.data_directory, name).exists() for name in (STANDBY_MARKER, "standby.signal"))
             return DataDirectoryState(
                 version=version,
                 is_complete=is_complete,
@@ -103,11 +103,11 @@ class DirectoryManager:
         found = await self.inspect(settings)
         if found.has_diverged:
             raise CannotComeOnlineHere(
-                f"the database in {settings.data_folder} was promoted by hand, or is an older copy that was started; "
+                f"the database in {settings.data_directory} was promoted by hand, or is an older copy that was started; "
                 "it gets a new base backup from the primary"
             )
         if not found.usable:
-            raise CannotComeOnlineHere(f"there is no complete copy of the database in {settings.data_folder}")
+            raise CannotComeOnlineHere(f"there is no complete copy of the database in {settings.data_directory}")
 
     async def has_database(self, settings: Settings) -> bool:
         """Return True if the data directory holds a database, other than this resource's unfinished base backup."""
@@ -131,8 +131,8 @@ class DirectoryManager:
         """Return the size of the disk that holds, or will hold, the WAL."""
 
         def work() -> int:
-            wanted = Path(settings.wal_folder or settings.data_folder)
-            places = (Path(settings.data_folder, "pg_wal"), wanted, *wanted.parents)
+            wanted = Path(settings.wal_directory or settings.data_directory)
+            places = (Path(settings.data_directory, "pg_wal"), wanted, *wanted.parents)
             return shutil.disk_usage(next(place for place in places if place.exists())).total
 
         return await self._run(work)
@@ -142,7 +142,7 @@ class DirectoryManager:
 
         def work() -> bool:
             try:
-                disks = [os.statvfs(f"{settings.data_folder}/{part}") for part in ("base", "pg_wal")]
+                disks = [os.statvfs(f"{settings.data_directory}/{part}") for part in ("base", "pg_wal")]
             except FileNotFoundError:
                 return False
             return any(disk.f_blocks and disk.f_bavail * disk.f_frsize < MIN_FREE_BYTES for disk in disks)
@@ -154,7 +154,7 @@ class DirectoryManager:
 
         def work() -> int:
             with contextlib.suppress(OSError):
-                return Path(settings.data_folder, given).stat().st_ctime_ns
+                return Path(settings.data_directory, given).stat().st_ctime_ns
             return 0
 
         given = custom_tls_files(settings).get("ssl_ca_file", "")
@@ -167,11 +167,11 @@ class DirectoryManager:
         """
 
         def work() -> tuple[str, ...]:
-            directory, has_marker = Path(settings.data_folder), self._has_own_marker(settings)
+            directory, has_marker = Path(settings.data_directory), self._has_own_marker(settings)
             if not has_marker and _entries(directory):
                 if not data_version(settings):
                     raise CannotComeOnlineHere(
-                        f"{directory} has files that are no database; set data_folder to an empty directory"
+                        f"{directory} has files that are no database; set data_directory to an empty directory"
                     )
                 if _marker_path(settings).exists():
                     raise CannotComeOnlineHere(
@@ -180,7 +180,7 @@ class DirectoryManager:
                         "otherwise rename the directory"
                     )
             own = {*(_read_marker(settings)[1:] if has_marker else ()), *_linked_directories(settings)}
-            for place in (*filter(None, [settings.wal_folder]), *tablespaces):
+            for place in (*filter(None, [settings.wal_directory]), *tablespaces):
                 if _entries(Path(place)) and os.path.realpath(place) not in own:
                     raise CannotComeOnlineHere(
                         f"the database needs {place}, which has other files; rename this directory"
@@ -201,11 +201,11 @@ class DirectoryManager:
         def work() -> None:
             with locate_file(str(_marker_path(settings)), create_parents=True) as location:
                 write_file(location.directory, location.name, os.fsencode("\0".join((self._id, *others))))
-            for directory in filter(None, (settings.data_folder, settings.wal_folder)):
+            for directory in filter(None, (settings.data_directory, settings.wal_directory)):
                 _create_user_directory(settings.user, Path(directory), 0o700)
 
         await self._run(work)
-        return settings.data_folder, *others
+        return settings.data_directory, *others
 
     async def mark_complete(self, settings: Settings) -> None:
         """Remove the marker file that flags the data directory as incomplete."""
@@ -259,7 +259,7 @@ class DirectoryManager:
 def data_version(settings: Settings) -> str:
     """Return the major version in the data directory's PG_VERSION, or "" if that is missing. Raise OSError."""
     try:
-        return read_head(f"{settings.data_folder}/PG_VERSION", 10).decode(errors="replace").strip()
+        return read_head(f"{settings.data_directory}/PG_VERSION", 10).decode(errors="replace").strip()
     except (FileNotFoundError, NotADirectoryError):
         return ""
 
@@ -267,7 +267,7 @@ def data_version(settings: Settings) -> str:
 def _is_shutting_down(settings: Settings) -> bool:
     """Read the postmaster's status from the eighth line of its lock file (`pidfile.h` of PostgreSQL)."""
     try:
-        lines = read_head(f"{settings.data_folder}/postmaster.pid", 16_384).split(b"\n")
+        lines = read_head(f"{settings.data_directory}/postmaster.pid", 16_384).split(b"\n")
     except OSError:
         return False
     return lines[7:8] == [b"stopping"]
@@ -279,7 +279,7 @@ def _entries(directory: Path) -> list[Path]:
 
 def _linked_directories(settings: Settings) -> list[str]:
     """Return the database's WAL and tablespace directories, except those that another major version shares."""
-    data, own = Path(settings.data_folder), f"PG_{data_version(settings)}_"
+    data, own = Path(settings.data_directory), f"PG_{data_version(settings)}_"
     tablespaces = (one for one in _entries(data / "pg_tblspc") if all(p.name.startswith(own) for p in _entries(one)))
     return [os.path.realpath(link) for link in (data / "pg_wal", *tablespaces) if link.is_symlink()]
 
@@ -299,4 +299,4 @@ def _read_marker(settings: Settings) -> list[str]:
 
 
 def _marker_path(settings: Settings) -> Path:
-    return Path(settings.data_folder + INCOMPLETE_MARKER_SUFFIX)
+    return Path(settings.data_directory + INCOMPLETE_MARKER_SUFFIX)

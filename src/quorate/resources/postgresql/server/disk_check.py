@@ -42,7 +42,7 @@ class DiskWriteChecker:
     async def _run(self) -> None:
         with contextlib.suppress(FacilityError, ResourceProblem):
             if self._server.running:
-                directory = self._server.settings.data_folder
+                directory = self._server.settings.data_directory
                 result = await self._server.run(
                     *shell_command(CHECK_DISKS_SCRIPT, directory), limit_ms=UNLIMITED_TIMEOUT_MS
                 )
@@ -57,7 +57,7 @@ class DiskWriteChecker:
     def fault(self) -> str:
         """Describe the disk that hangs or rejects writes, or return "" if all disks work."""
         settings = self._server.settings
-        timeout_s, disk = settings.disk_timeout_ms / 1000, f"a disk of the database in {settings.data_folder}"
+        timeout_s, disk = settings.disk_timeout_ms / 1000, f"a disk of the database in {settings.data_directory}"
         if self._write is not None and not self._write.done() and running_time_s() >= self._began_s + timeout_s:
             return f"{disk} hangs: a write has not finished within {timeout_s:g} s"
         if self._is_reported and not self._error:

@@ -67,7 +67,7 @@ class FullDiskPolicy:
 
     @property
     def _message(self) -> str:
-        directory = self._server.settings.data_folder
+        directory = self._server.settings.data_directory
         return (
             f"the disk with {directory} is full, so clients cannot write; delete other files there, or enlarge the disk"
         )

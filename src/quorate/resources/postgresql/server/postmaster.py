@@ -162,11 +162,11 @@ class Server:
         await self.merge_cas()
         await self.kill()
         settings = self.settings
-        server = (self.binary, "-D", settings.data_folder, "-c", f"config_file={self._directory / MAIN_CONF}")
+        server = (self.binary, "-D", settings.data_directory, "-c", f"config_file={self._directory / MAIN_CONF}")
         copy = f"0,/ready to accept/w {self._directory / START_LOG}"
         copy += f"\n0,{_CRASH}{{\n{_CRASH}w {self._directory / CRASH_LOG}\n}}"
         filters = (f"/{'|'.join(SUPPRESSED_LOG_MESSAGES)}/d\n{copy}", f"/^({'|'.join(sorted(MANAGED_SETTINGS))}) *=/Id")
-        arguments = (settings.data_folder, str(self._directory), "yes" if standby else "", *filters, str(settings.port))
+        arguments = (settings.data_directory, str(self._directory), "yes" if standby else "", *filters, str(settings.port))
         own = command_line_settings(settings, syncs_slots=self.syncs_slots)
         values = {**own, **server_tls_settings(settings, str(self._directory)), **self.raised_limits}
         fixed = (f"--{name}={value}" for name, value in values.items())
@@ -191,7 +191,7 @@ class Server:
         Call this only while this resource's server is stopped.
         """
         await self._require_killed()
-        await require_no_server(ServerKey("postgresql", directory or settings.data_folder, settings.user))
+        await require_no_server(ServerKey("postgresql", directory or settings.data_directory, settings.user))
 
     async def remove_stale_lock(self) -> None:
         """Remove the stale `postmaster.pid` of a crashed server. Raise CannotComeOnlineHere if a server runs.
@@ -199,7 +199,7 @@ class Server:
         A server changes into its data directory before it writes that file. So a process search after reading the file
         cannot miss the server that wrote it.
         """
-        directory = self.settings.data_folder
+        directory = self.settings.data_directory
         lock = await self.run(*shell_command(IDENTIFY_LOCK_FILE_SCRIPT, directory))
         await self.require_unused(self.settings)
         if lock.exit_code == 0:
@@ -217,14 +217,14 @@ class Server:
         """Merge the administrator's client CAs, if any, with the resource's. Raise ResourceFailed."""
         if given := custom_tls_files(self.settings).get("ssl_ca_file"):
             files = (str(self._directory / CA_FILE), given, str(self._directory / MERGED_CA_FILE))
-            result = await self.run(*shell_command(MERGE_CA_FILES_SCRIPT, self.settings.data_folder, *files))
+            result = await self.run(*shell_command(MERGE_CA_FILES_SCRIPT, self.settings.data_directory, *files))
             if result.exit_code != 0:
                 raise ResourceFailed(f"ssl_ca_file cannot be read: {result.text}")
 
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
         """Return the limits that a standby needs to replay its WAL, and those that exceed the configured ones."""
         needed = (await self.control_data()).limits
-        argv = (self.binary, self.settings.data_folder, str(self._directory / MAIN_CONF), *HOT_STANDBY_LIMIT_SETTINGS)
+        argv = (self.binary, self.settings.data_directory, str(self._directory / MAIN_CONF), *HOT_STANDBY_LIMIT_SETTINGS)
         result = await self.run(*shell_command(READ_SETTINGS_SCRIPT, *argv))
         if result.exit_code != 0:
             return needed, {}  # the configuration is invalid, and the start will report why
@@ -337,7 +337,7 @@ class Server:
 
     async def control_data(self) -> ControlData:
         """Run pg_controldata, and return its parsed output."""
-        result = await self.run("pg_controldata", self.settings.data_folder)
+        result = await self.run("pg_controldata", self.settings.data_directory)
         if result.exit_code != 0:
             raise ResourceFailed(f"the state of the database cannot be read: {result.text}")
         return parse_control_data(result.output)
@@ -360,7 +360,7 @@ class Server:
             self._context.log(f"the main process of PostgreSQL cannot be reached: {refusal}", level="warning")
             await self.kill()
             return False
-        ended = with_timeout(self.settings.stop_limit_ms / 1000, self._wait_for_exit())
+        ended = with_timeout(self.settings.stop_timeout_ms / 1000, self._wait_for_exit())
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:
@@ -379,7 +379,7 @@ class Server:
                 with contextlib.suppress(HoldRefused, ResourceFailed):  # the stop then only takes longer
                     await self.run(*shell_command(KILL_PREAUTH_BACKENDS_SCRIPT, f"{self._socket}.lock", self.binary))
                     if waited_s >= ARCHIVER_GRACE_S:
-                        await self.run(*shell_command(KILL_ARCHIVER_SCRIPT, self.settings.data_folder))
+                        await self.run(*shell_command(KILL_ARCHIVER_SCRIPT, self.settings.data_directory))
                     elif (await self.control_data()).is_shut_down:
                         waited_s += PREAUTH_BACKEND_GRACE_S
 

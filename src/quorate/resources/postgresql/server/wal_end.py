@@ -89,6 +89,6 @@ class WalInspector:
         ((file,),) = found
         if not file:
             return True
-        path = f"{self._server.settings.data_folder}/pg_wal/{file}"
+        path = f"{self._server.settings.data_directory}/pg_wal/{file}"
         result = await self._server.run("pg_waldump", "--limit", "1", "--start", format_lsn(state.newest_lsn), path)
         return result.exit_code == 1  # no complete record found; any other exit status is inconclusive
