@@ -31,12 +31,12 @@ TIMEOUT_S = 240.0
 SEND = """
 import sys
 from quorate.client import open_cluster
-from quorate.schema.changes import ChangeRequest, SeveralChanges
+from quorate.schema.changes import ChangeRequest, BatchRequest
 
 def send(changes):
     with open_cluster() as cluster:
         for first in range(0, len(changes), 100):
-            cluster.change("POST", "changes", body=SeveralChanges(changes=tuple(changes[first : first + 100])))
+            cluster.change("POST", "changes", body=BatchRequest(changes=tuple(changes[first : first + 100])))
 
 names = [str(number) for number in range(int(sys.argv[1]))]
 """

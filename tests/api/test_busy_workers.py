@@ -55,4 +55,4 @@ async def test_failed_worker_costs_only_the_log_of_its_own_node(tmp_path: Path) 
         worker = rest.world.workers["logs"]
         assert isinstance(worker, MemoryWorker)
         worker.fails = True
-        assert "node1" in (await root.get("/v1/resources/s/log")).raise_for_status().json()["silent"]
+        assert "node1" in (await root.get("/v1/resources/s/log")).raise_for_status().json()["unreachable"]

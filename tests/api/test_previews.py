@@ -99,7 +99,7 @@ async def test_preview_still_holds_after_other_measurements(world: NodeInMemory,
         seen = (await http.post("/v1/nodes/node1/drain", params={"preview": "true"})).json()["preview"]
         await report_durations(world, 1800, 450)
         now = (await http.post("/v1/nodes/node1/drain", params={"preview": "true"})).json()["preview"]
-        assert (seen["steps"][0]["away_ms"], now["steps"][0]["away_ms"]) == (0, 2250)
+        assert (seen["steps"][0]["downtime_ms"], now["steps"][0]["downtime_ms"]) == (0, 2250)
         assert (await http.post("/v1/nodes/node1/drain", params={"if_preview": seen["digest"]})).is_success
     await server.stop()
 

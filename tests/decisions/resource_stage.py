@@ -214,7 +214,7 @@ class ResourceStage(Stage):
     def properties(self, name: str, rest: str = "") -> Iterable[str]:
         """Set private properties. With other ones the resource counts as changed."""
         given = dict(pair.split("=") for pair in rest.split())
-        self.members[name] = replace(self.members[name], properties={**given})
+        self.members[name] = replace(self.members[name], stored_properties={**given})
         return self.settle()
 
     def ends_badly(self, name: str) -> Iterable[str]:

@@ -146,7 +146,9 @@ CASES: Final = {
     "network_name": Case(
         properties={"name": "a.test", "address": "192.0.2.7", "server": "127.0.0.1", "key_name": "k", "key": "a2V5"}
     ),
-    "nfs_share": Case(properties={"directory": "/run/disk/files", "clients": ["127.0.0.0/8"]}, preparation=MOUNTED_DISK),
+    "nfs_share": Case(
+        properties={"directory": "/run/disk/files", "clients": ["127.0.0.0/8"]}, preparation=MOUNTED_DISK
+    ),
     "samba_share": Case(
         properties={"directory": "/run/disk/files", "share_name": "files", "guests": True}, preparation=MOUNTED_DISK
     ),

@@ -36,7 +36,9 @@ def with_disks(text: str) -> str:
     return text
 
 
-@pytest.mark.parametrize(("meta", "instances"), [("", "all"), ("clone-max=3", "all"), ("clone-max=2 interleave=true", 2)])
+@pytest.mark.parametrize(
+    ("meta", "instances"), [("", "all"), ("clone-max=3", "all"), ("clone-max=2 interleave=true", 2)]
+)
 def test_clone_of_a_group_becomes_a_group_with_copies(meta: str, copies: object) -> None:
     result = from_pacemaker(cib(clone("c", f'<group id="g">{primitive("a")}{primitive("b")}</group>', meta)))
     assert (result.configuration.groups["c"].settings, result.codes) == ({"instances": copies}, set())

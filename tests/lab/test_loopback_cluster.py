@@ -104,7 +104,7 @@ def test_a_new_group_is_empty_and_offline_and_has_an_owner(lab: Lab) -> None:
     until("it has an owner", lambda: new()["owner"] in {"node1", "node2"}, TIMEOUT_S)
     assert (new()["state"], new()["resources"]) == ("offline", [])
     listed = json.loads(quorate_output(lab, 1, "config", "show", "group", "new", "--json"))["objects"][0]["properties"]
-    assert [one["value"] for one in listed if one["alias"] == "GroupType"] == [9999]
+    assert [one["value"] for one in listed if one["alias"] == "IsCore"] == [False]
     quorate_output(lab, 1, "group", "delete", "new")
 
 

@@ -74,8 +74,8 @@ def test_group_fails_over_when_its_node_loses_power_and_returns_with_it(cluster:
         assert str(explained["headline"]).startswith(f"{GROUP_NAME} runs on {taker}, because {PREFERRED_NODE} failed ")
         assert f"{PREFERRED_NODE} is down" in str(explained["nodes"])
         lost = cluster.read_json(taker, "incident", "show")
-        assert str(lost["sentence"]).startswith(f"{PREFERRED_NODE} failed (")
-        assert f"group {GROUP_NAME} is online on {taker}, " in str(lost["sentence"])
+        assert str(lost["summary"]).startswith(f"{PREFERRED_NODE} failed (")
+        assert f"group {GROUP_NAME} is online on {taker}, " in str(lost["summary"])
         durations = lost["durations"]
         assert isinstance(durations, dict)
         assert min(durations[phase] for phase in ("detect_ms", "fence_ms", "start_ms")) > 0, "where the time went"

@@ -128,7 +128,9 @@ def test_late_request_of_the_previous_owner_is_corrected_and_errors_of_aws_stop_
     options = f"--cloud aws-route --route-tables {','.join(cloud()['tables'])} --no-start"
     cluster.add("web", f"{cloud_program.ADDRESS} 8001", f"--address {cloud_program.ADDRESS} {options}")
     keys = "environment=AWS_ACCESS_KEY_ID=a,AWS_SECRET_ACCESS_KEY=b"
-    cluster.quorate(f"resource set web/cloud endpoint=http://{api} metadata_url=http://{api} call_timeout_ms=2min {keys}")
+    cluster.quorate(
+        f"resource set web/cloud endpoint=http://{api} metadata_url=http://{api} call_timeout_ms=2min {keys}"
+    )
     cluster.quorate("group start web")
     cluster.until_answered_by(place, "node1")
 

@@ -35,7 +35,7 @@ def server(cluster: Cluster) -> int:
 
 
 def incidents(cluster: Cluster) -> dict[str, str]:
-    return {one["id"]: one["sentence"] for one in listed(cluster, "node1", "incidents", "incident", "list")}
+    return {one["id"]: one["summary"] for one in listed(cluster, "node1", "incidents", "incident", "list")}
 
 
 def states(cluster: Cluster, node: str) -> dict[str, str]:
@@ -78,7 +78,10 @@ def test_silence_of_all_networks_restarts_only_the_group_that_forbids_a_suspensi
 
 @pytest.mark.soak
 def test_node_kills_a_frozen_group_at_its_limit_and_everything_that_somebody_thaws(cluster: Cluster) -> None:
-    with program_group(cluster, "brief", PREFERRED_NODE, "/bin/sleep 86391", "suspend_timeout_s=2"), under_watch(cluster):
+    with (
+        program_group(cluster, "brief", PREFERRED_NODE, "/bin/sleep 86391", "suspend_timeout_s=2"),
+        under_watch(cluster),
+    ):
         kept = server(cluster)
         cluster.lab.partition_all()
         until("brief is killed", lambda: not processes(cluster, PREFERRED_NODE, "86391"))

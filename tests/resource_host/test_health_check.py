@@ -48,7 +48,7 @@ def with_check(check: str, *, start_ms: int = 0, interval_ms: int = 1) -> Open:
         resource_id="r",
         type_name="t",
         name="r",
-        properties={},
+        stored_properties={},
         health_check=check,
         health_check_id=check,
         health_check_interval_ms=interval_ms,

@@ -137,7 +137,9 @@ def test_ipv6_address_comes_online_with_lease_protection_unless_it_is_in_use(
     guard.renew(60_000)
     sentinel = SentinelEnd(tmp_path / "h.sock")
     arguments = ("--holdings", str(tmp_path / "h.sock"), "--guard", "quorate")
-    spec = Open("r", "ip_address", "address", {"address": "FD00:77:0::0077", "prefix_length": 64, "probe_timeout_ms": 60})
+    spec = Open(
+        "r", "ip_address", "address", {"address": "FD00:77:0::0077", "prefix_length": 64, "probe_timeout_ms": 60}
+    )
     other = client.inside(RouteSocket)
     try:
         with HostUnderTest(tmp_path, *arguments, prefix=("ip", "netns", "exec", owner.name)) as host:

@@ -44,7 +44,7 @@ class Own(ResourceType):
 async def look(kind: str, *, timeout_s: float = 30, **properties: Any) -> PreflightResult | None:
     """Ask a type about this machine."""
     complete = resolve_properties(find_manifest(kind), properties)
-    return await PreflightRunner(timeout_s).run(PreflightRequest(type=kind, node="node1", properties=complete))
+    return await PreflightRunner(timeout_s).run(PreflightRequest(type=kind, node="node1", stored_properties=complete))
 
 
 async def results(kind: str, **properties: Any) -> dict[str, tuple[bool, str]]:
@@ -150,7 +150,7 @@ def test_nodes_that_ask_at_the_same_time_do_not_take_each_other_for_the_user(
 ) -> None:
     given: dict[str, PropertyValue] = {"address": ADDRESS, "prefix_length": 24, "probe_timeout_ms": 900}
     question = encode(
-        PreflightRequest(type="ip_address", node="x", properties=resolve_properties(find_manifest("ip_address"), given))
+        PreflightRequest(type="ip_address", node="x", stored_properties=resolve_properties(find_manifest("ip_address"), given))
     )
     program = python_module_argv("quorate.resource_host.node_check")
     asking = [
@@ -176,7 +176,7 @@ def test_address_is_free_until_another_machine_uses_it(cable: tuple[Namespace, N
     def ask(address: str) -> dict[str, tuple[bool, str]]:
         given: dict[str, PropertyValue] = {"address": address, "prefix_length": 24, "probe_timeout_ms": 300}
         question = PreflightRequest(
-            type="ip_address", node="node1", properties=resolve_properties(find_manifest("ip_address"), given)
+            type="ip_address", node="node1", stored_properties=resolve_properties(find_manifest("ip_address"), given)
         )
         command = ("ip", "netns", "exec", owner.name, *python_module_argv("quorate.resource_host.node_check"))
         done = subprocess.run(command, input=encode(question), capture_output=True, check=True)

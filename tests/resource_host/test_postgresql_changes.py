@@ -364,7 +364,9 @@ async def test_copies_use_the_directory_for_the_log_and_their_failures_spare_the
 @pytest.mark.root
 async def test_hanging_archive_command_does_not_make_a_stop_wait_for_its_limit(replicas: Replicas) -> None:
     first, began = replicas[1], replicas.directory / "n1/began"
-    change(first, settings=[SMALL, "archive_mode=on", "archive_command=touch began; sleep 1000"], stop_timeout_ms=100_000)
+    change(
+        first, settings=[SMALL, "archive_mode=on", "archive_command=touch began; sleep 1000"], stop_timeout_ms=100_000
+    )
     await first.create()
     await replicas.promote(1, 1)
     await ask(1, "SELECT pg_switch_wal()")

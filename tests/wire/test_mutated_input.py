@@ -169,7 +169,7 @@ KEPT: Final = (
     line(
         f"{keys.SPEC_RESOURCE}r",
         ResourceSpec(
-            id="r", name="site", type="generic_application", group="g", properties={"command_line": "x", "user": "root"}
+            id="r", name="site", type="generic_application", group="g", stored_properties={"command_line": "x", "user": "root"}
         ),
     ),
     line(f"{keys.SPEC_FENCE_DEVICE}pdu", FenceDevice(name="pdu", agent="fence_apc", plugs={"1": "7"})),

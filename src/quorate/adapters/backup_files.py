@@ -62,7 +62,7 @@ def read_backup(path: Path) -> bytes:
         with os.fdopen(descriptor, "rb") as file:
             size_bytes = os.fstat(descriptor).st_size
             if size_bytes > MAX_BACKUP_BYTES:
-                raise Refused([error("backup_file_too_large", where=str(path), file=path, most=MAX_BACKUP_BYTES)])
+                raise Refused([error("backup_file_too_large", where=str(path), file=path, maximum=MAX_BACKUP_BYTES)])
             return file.read(size_bytes)
     except OSError as problem:
         why = problem.strerror or problem

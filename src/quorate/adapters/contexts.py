@@ -73,7 +73,9 @@ def create_context_directory(directory: Path) -> Iterator[int]:
             parent, opened = stack.enter_context(_open_directory(directory, new=True))
         except OSError as problem:
             why = problem.strerror or problem
-            raise Refused([error("directory_unusable", where="directory", directory=directory, problem=why)]) from problem
+            raise Refused(
+                [error("directory_unusable", where="directory", directory=directory, problem=why)]
+            ) from problem
         try:
             yield opened
         except BaseException:

@@ -321,7 +321,7 @@ async def _forward_to_node(
         if outcome == "done":
             outcome = await wait_for_heartbeats_to_stop(context, node.node, wait_s - (clock.time() - began_s))
     return _json_response(
-        encode_all_fields(replace(decode(body, ChangeResponse, "answer"), outcome=outcome)),
+        encode_all_fields(replace(decode(body, ChangeResponse, "response"), outcome=outcome)),
         200 if outcome == "done" else 202,
     )
 
@@ -361,7 +361,7 @@ def _openapi_endpoint(context: EventContext) -> Endpoint:
 async def _receive_body(request: Request, max_bytes: int) -> bytes:
     data = await receive_body(request.stream(), max_bytes)
     if data is None:
-        raise Refused([error("body_too_large", most=max_bytes)])
+        raise Refused([error("body_too_large", maximum=max_bytes)])
     return data
 
 
@@ -405,7 +405,7 @@ class _EndpointWrapper:
     async def _checked(self, request: Request) -> Response:
         require_role(authenticated_caller(request), self._lowest_role)
         if len(request.scope["path"]) + len(request.scope["query_string"]) > MAX_URL_BYTES:
-            raise Refused([error("url_too_long", most=MAX_URL_BYTES)])
+            raise Refused([error("url_too_long", maximum=MAX_URL_BYTES)])
         return await self._endpoint(request)
 
     async def _respond(self, request: Request, until_sent: contextlib.ExitStack) -> Response:

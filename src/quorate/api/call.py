@@ -34,7 +34,7 @@ from quorate.model.problems import Refused, error, quote_name
 from quorate.ports.worker import Worker
 from quorate.schema.changes import ChangeResponse
 
-InputT = TypeVar("I", bound=Value)
+InputT = TypeVar("InputT", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
 ConditionFactory = Callable[[ClusterView, ChangeResult], WaitCondition]
 """Returns the condition that is met when a change has taken effect."""
@@ -241,7 +241,7 @@ PAGE_PARAMETERS: Final = ("text", "after", "limit")
 
 SINGLE_CHANGE_HANDLERS: Final[set[Callable[[Any], Awaitable[Value]]]] = set()
 """The handlers that make exactly one change, with `ApiCall.run_change`. Such changes can be batched."""
-HandlerT = TypeVar("H", bound=Callable[[Any], Awaitable[Value]])
+HandlerT = TypeVar("HandlerT", bound=Callable[[Any], Awaitable[Value]])
 
 
 def single_change_handler(handler: HandlerT) -> HandlerT:

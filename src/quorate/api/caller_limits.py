@@ -95,7 +95,7 @@ class CallerLimiter:
         if (share := self._shares.get(key)) is None:
             share = self._shares[key] = _CallerUsage(caller.role, self._threads_of[caller.role])
         if caller.role in _LIMITED and share.open_requests >= MAX_OPEN_REQUESTS:
-            raise Refused([error("too_many_requests", caller=caller.name, most=MAX_OPEN_REQUESTS)])
+            raise Refused([error("too_many_requests", caller=caller.name, maximum=MAX_OPEN_REQUESTS)])
         share.open_requests += 1
         try:
             yield share

@@ -20,7 +20,7 @@ from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.model.base import DECODING_ERRORS, Value, prepare_type
 from quorate.model.problems import Problem, Refused, error, quote_name, to_capped_problems
 
-ValueT = TypeVar("V", bound=Value)
+ValueT = TypeVar("ValueT", bound=Value)
 
 MAX_ERROR_CHARACTERS: Final = 200
 """Maximum length of the description of one invalid value."""
@@ -48,7 +48,7 @@ def parse_body(data: bytes, kind: type[ValueT], *, is_large: bool = False) -> Va
     if not isinstance(raw, dict):
         raise Refused([error("body_not_object", where="body")])
     if not is_large and _has_too_many_values(raw):
-        raise Refused([error("too_many_values", where="body", most=MAX_BODY_VALUES)])
+        raise Refused([error("too_many_values", where="body", maximum=MAX_BODY_VALUES)])
     return parse_fields(raw, kind)
 
 
@@ -80,13 +80,13 @@ def parse_fields(raw: Mapping[str, Any], kind: type[ValueT]) -> ValueT:
     problems += [error("field_missing", where=name, field=name) for name in missing]
     if problems:
         raise Refused(problems)
-    return kind(**good)
+    return kind(**{fields[name].name: value for name, value in good.items()})
 
 
 @functools.cache
 def _fields_of(kind: type[Value]) -> Mapping[str, msgspec.structs.FieldInfo]:
-    """Return a type's fields by name. Cached, because msgspec evaluates the annotations on every call."""
-    return {field.name: field for field in msgspec.structs.fields(kind)}
+    """Return a type's fields by their names in JSON. Cached, because msgspec evaluates the annotations on every call."""
+    return {field.encode_name: field for field in msgspec.structs.fields(kind)}
 
 
 def _unknown_field(found: str | _UnknownField, fields: Collection[str]) -> Problem:
@@ -103,11 +103,12 @@ class _UnknownField(NamedTuple):
 def _ignored_fields(raw: object, value: object, where: str) -> Iterator[_UnknownField]:
     """Yield the unknown fields of nested values, which msgspec silently ignored."""
     if isinstance(value, Value) and isinstance(raw, dict):
+        fields = _fields_of(type(value))
         for name, inner in raw.items():
-            if name in value.__struct_fields__:
-                yield from _ignored_fields(inner, getattr(value, name), f"{where}.{name}")
+            if name in fields:
+                yield from _ignored_fields(inner, getattr(value, fields[name].name), f"{where}.{name}")
             else:
-                yield _UnknownField(f"{where}.{name}", name, value.__struct_fields__)
+                yield _UnknownField(f"{where}.{name}", name, fields)
     elif isinstance(value, tuple) and isinstance(raw, list):
         for number, (inner, read) in enumerate(zip(raw, value, strict=True)):
             yield from _ignored_fields(inner, read, f"{where}.{number}")
@@ -133,7 +134,7 @@ def parse_limit_parameter(text: str | None) -> int | None:
     """
     limit = parse_uint(text or "")
     if text is not None and (limit is None or not 0 < limit <= MAX_PAGE_SIZE):
-        raise Refused([error("limit_invalid", where="limit", limit=quote_name(text), most=MAX_PAGE_SIZE)])
+        raise Refused([error("limit_invalid", where="limit", limit=quote_name(text), maximum=MAX_PAGE_SIZE)])
     return limit
 
 

@@ -126,7 +126,7 @@ def _check_value(name: str, value: str) -> None:
         case "integer":
             parse_limit_parameter(value)
         case _ if name == "reason" and len(value) > MAX_REASON_CHARACTERS:
-            raise Refused([error("reason_too_long", where=name, length=len(value), most=MAX_REASON_CHARACTERS)])
+            raise Refused([error("reason_too_long", where=name, length=len(value), maximum=MAX_REASON_CHARACTERS)])
         case _ if name == "change_id" and change_id_time_s(value) is None:
             raise Refused([error("change_id_form", where=name, id=quote_name(value))])
         case _ if name == "kind" and value not in PROPERTY_SCHEMAS:

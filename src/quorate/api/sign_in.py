@@ -85,7 +85,7 @@ class SessionManager:
     def count_link(self, caller: Caller) -> None:
         """Count a request for a sign-in link. Raises Refused if the caller exceeds the rate limit."""
         if caller.role and self._links.admit((caller.name, caller.role), boot_time_s()) is None:
-            raise Refused([error("too_many_links", caller=caller.name, most=MAX_SIGN_IN_LINKS_PER_MINUTE)])
+            raise Refused([error("too_many_links", caller=caller.name, maximum=MAX_SIGN_IN_LINKS_PER_MINUTE)])
 
     async def sign_in(self, request: SignInRequest) -> SignInResponse:
         """Start a session for a user with a valid password or link. Raises Refused."""
@@ -186,7 +186,7 @@ def _session_token_hash(request: Request) -> str:
 async def hash_new_password(password: str) -> str:
     """Return the hash of a new password. Raises Refused if the password is too short."""
     if len(password) < MIN_PASSWORD_LENGTH:
-        raise Refused([error("password_short", where="password", least=MIN_PASSWORD_LENGTH)])
+        raise Refused([error("password_short", where="password", minimum=MIN_PASSWORD_LENGTH)])
     return await in_thread(hash_password, password)
 
 

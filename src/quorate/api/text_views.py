@@ -34,7 +34,7 @@ def requested_text_width(accepted: str) -> int | None:
     if name != "width":
         return 0
     if not width.isdecimal() or len(width) > len(str(MAX_TERMINAL_WIDTH)) or not 0 < int(width) <= MAX_TERMINAL_WIDTH:
-        raise Refused([error("text_width", where="accept", width=quote_name(width), most=MAX_TERMINAL_WIDTH)])
+        raise Refused([error("text_width", where="accept", width=quote_name(width), maximum=MAX_TERMINAL_WIDTH)])
     return int(width)
 
 

@@ -36,7 +36,7 @@ class QuantityType(click.ParamType[float]):
             )
         if not self._minimum <= found <= self._maximum:
             low, high = format_amount(self._minimum, unit), format_amount(self._maximum, unit)
-            raise Refused([error("amount_range", option=option, value=given, least=low, most=high)])
+            raise Refused([error("amount_range", option=option, value=given, minimum=low, maximum=high)])
         if self._is_whole and not isinstance(found, int):
             raise Refused([error("amount_too_fine", option=option, value=given, unit=unit)])
         return found

@@ -9,6 +9,7 @@ import click
 
 from quorate.cli.property_values import parse_properties, read_secret_properties
 from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common_property
+from quorate.model.old_names import current_property_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 
 if TYPE_CHECKING:
@@ -55,7 +56,8 @@ def property_lookup_for_type(session: Session, type_name: str) -> Callable[[str]
         for one in shown.properties
         for name in (one.reference_alias, one.name)
     }
-    return lambda name: known.get(name.casefold()) if name else None
+    known.pop("", None)
+    return lambda name: known.get(name.casefold()) or known.get(current_property_name(f"type {shown.name}", name))
 
 
 def property_lookup_for_resource(session: Session, name: str) -> Callable[[str], PropertyDefinition | None]:

@@ -334,6 +334,6 @@ def _who_am_i(response: Response, endpoint: Endpoint) -> WhoAmI:
     If the node refuses it, the actual request will be refused too, and that response will say why.
     """
     try:
-        return decode(response.content, WhoAmI, "answer")
+        return decode(response.content, WhoAmI, "response")
     except CorruptData:
         return WhoAmI(name="", role="", node=endpoint.label)

@@ -58,7 +58,7 @@ async def _with_new_certificate(
     issued = decode(
         await post("/v1/me/certificate", CertificateRenewalRequest(certificate_request=request)),
         IssuedCertificate,
-        "answer",
+        "response",
     )
     if not pki.certificate_matches_key(issued.certificate.encode(), context.key.encode()):
         return context  # a certificate for another key would lock the user out

@@ -22,7 +22,7 @@ class Response(NamedTuple):
 def decode_response(response: Response, kind: type[V]) -> V:
     """Decode the body of a successful response. Raise Unavailable if it is malformed."""
     try:
-        return decode(response.content, kind, "answer")
+        return decode(response.content, kind, "response")
     except CorruptData as problem:
         raise Unavailable([error("unexpected_response", status=response.status, problem=problem)]) from problem
 
@@ -32,7 +32,7 @@ def raise_for_status(response: Response) -> None:
     if response.status < 300:
         return
     try:
-        problems = decode(response.content, ProblemDocument, "answer").problems
+        problems = decode(response.content, ProblemDocument, "response").problems
     except CorruptData:
         text = response.content[:200].decode(errors="replace")
         problems = (error("unexpected_response", status=response.status, problem=text),)

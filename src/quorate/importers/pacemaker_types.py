@@ -315,7 +315,7 @@ def _apply_conversion(
         if rights := [right for right in ("suid", "dev") if not {right, f"no{right}"} & {*options}]:
             added, previous = ",".join(f"no{right}" for right in rights), ",".join(rights)
             report.mark_changed(
-                given["fstype"].part, warning("import_mount_options", name=name, added=added, former=previous)
+                given["fstype"].part, warning("import_mount_options", name=name, added=added, previous=previous)
             )
     return builder
 

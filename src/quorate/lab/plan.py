@@ -177,7 +177,7 @@ class LabPlan:
         if not _NAME.fullmatch(self.name):
             raise LabError("lab_name_form", name=repr(self.name))
         if not 1 <= self.nodes <= MAX_NODES:
-            raise LabError("lab_size", nodes=self.nodes, most=MAX_NODES)
+            raise LabError("lab_size", nodes=self.nodes, maximum=MAX_NODES)
         if self.hardware and not self.namespaces:
             raise LabError("lab_without_namespaces", missing="virtual machines")
         if self.hardware and self.quorum:

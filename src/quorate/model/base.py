@@ -38,6 +38,8 @@ class MutableState(msgspec.Struct):
 
 
 T = TypeVar("T")
+set_frozen_field: Final = msgspec.structs.force_setattr
+"""Sets a field of a frozen value. Only for `__post_init__`."""
 
 
 class CorruptData(ValueError):
@@ -78,6 +80,12 @@ def field_types_and_defaults(kind: type[Value]) -> dict[str, tuple[Any, Any]]:
     }
 
 
+def field_values(record: Value) -> dict[str, Any]:
+    """Return a record's fields by name. For a field `stored_x`, return the attribute `x` instead, as users know it."""
+    names = (name.removeprefix("stored_") for name in record.__struct_fields__)
+    return {name: getattr(record, name) for name in names}
+
+
 def to_builtins_with_defaults(value: object) -> Any:  # noqa: ANN401 - JSON is what it is
     """Convert a value to built-in types, including the fields that have their default value."""
     if isinstance(value, dict):
@@ -101,7 +109,8 @@ def _without_defaults(value: Value) -> msgspec.Struct:
 def _type_without_defaults(kind: type[Value]) -> type[msgspec.Struct]:
     """Derive a struct type without defaults, so that msgspec serializes every field."""
     fields = [(field.name, _hint_without_defaults(field.type)) for field in msgspec.structs.fields(kind)]
-    return msgspec.defstruct(kind.__name__, fields, kw_only=True)
+    encoded = dict(zip(kind.__struct_fields__, kind.__struct_encode_fields__, strict=True))
+    return msgspec.defstruct(kind.__name__, fields, kw_only=True, rename=encoded)
 
 
 def _hint_without_defaults(hint: Any) -> Any:  # noqa: ANN401 - a type hint

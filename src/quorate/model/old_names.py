@@ -1,11 +1,15 @@
 """The deprecated names of 1.x, each with its replacement. They still work, with a warning.
 
+Stored records and messages keep the old names of properties, so that nodes with 1.x can read them (decision 0312).
 `scripts/command-reference` generates the list in CHANGELOG.md from these tables.
 """
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Mapping
+from typing import Final, TypeVar
+
+V = TypeVar("V")
 
 COMMANDS: Final = {
     "alert history": "alert list --history",
@@ -87,3 +91,66 @@ OPTIONS: Final = {
     "--way": "--mode",
 }
 """Options, in every command that has the new one."""
+
+PROPERTIES: Final = {
+    "cluster": {"backup_folder": "backup_directory"},
+    "group": {"copies": "instances", "needs_copy_of": "needs_instance_of", "suspend_limit_s": "suspend_timeout_s"},
+    "alert receiver": {"way": "mode"},
+    "type cloud_address": {"call_limit_ms": "call_timeout_ms"},
+    "type generic_application": {"finish_limit_ms": "finish_timeout_ms", "working_folder": "working_directory"},
+    "type generic_script": {f"{call}_limit_ms": f"{call}_timeout_ms" for call in ("start", "status", "stop")},
+    "type ip_address": {"probe_limit_ms": "probe_timeout_ms", "way": "mode"},
+    "type lvm_volume_group": {"former_system_id": "previous_system_id"},
+    "type nfs_share": {"folder": "directory"},
+    "type postgresql": {
+        "copy_from_backup": "rebuild_from_backup",
+        "data_folder": "data_directory",
+        "program_folder": "bin_directory",
+        "stop_limit_ms": "stop_timeout_ms",
+        "wal_folder": "wal_directory",
+    },
+    "type redis": {"data_folder": "data_directory"},
+    "type replicated_disk": {"copy_rate_mib": "resync_rate_mib"},
+    "type samba_share": {"folder": "directory"},
+    "type scheduled_job": {"finish_limit_ms": "finish_timeout_ms", "late_limit_s": "max_delay_s"},
+}
+"""Properties, by their owner: a class of objects or a built-in resource type."""
+_STORED: Final = {owner: {new: old for old, new in names.items()} for owner, names in PROPERTIES.items()}
+
+ALERT_KINDS: Final = {
+    "authorities_expire": "ca_certificates_expire",
+    "copies_missing": "instances_missing",
+    "copy_not_written": "snapshot_not_written",
+    "database_silent": "store_unresponsive",
+    "database_silent_and_lease_over": "store_unresponsive_and_lease_expired",
+    "database_unread": "store_unread",
+    "database_unread_and_no_lease": "store_unread_and_no_lease",
+    "database_went_back": "store_went_back",
+    "joining_node_silent": "joining_node_unreachable",
+    "member_runs_former_etcd": "member_runs_previous_etcd",
+    "node_of_former_release": "node_of_previous_release",
+    "node_runs_former_version": "node_runs_previous_version",
+}
+"""Codes of the problems that raise alerts. A receiver that filters by an old code still gets these alerts."""
+
+
+def current_property_name(owner: str, key: str) -> str:
+    """Return the current name for a deprecated property name, such as `mode@n2` for `way@n2`. Other keys are unchanged."""
+    return _translate(PROPERTIES.get(owner, {}), key)
+
+
+def with_current_names(type_name: str, stored: Mapping[str, V]) -> Mapping[str, V]:
+    """Return a resource's stored properties under their current names."""
+    names = PROPERTIES.get(f"type {type_name}")
+    return {_translate(names, key): value for key, value in stored.items()} if names else stored
+
+
+def with_stored_names(type_name: str, values: Mapping[str, V]) -> dict[str, V]:
+    """Return a resource's properties under the names that records and messages use. Those are the names of 1.x."""
+    names = _STORED.get(f"type {type_name}")
+    return {_translate(names, key): value for key, value in values.items()} if names else dict(values)
+
+
+def _translate(names: Mapping[str, str], key: str) -> str:
+    name, at, node = key.partition("@")
+    return names.get(name.casefold().replace("-", "_"), name) + at + node

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeVar
 
 from quorate.model.base import Value
+from quorate.model.old_names import current_property_name
 from quorate.model.text.formatting import pluralize
 
 T = TypeVar("T")
@@ -134,3 +135,11 @@ class Refused(Exception):
     def __init__(self, problems: Iterable[Problem]) -> None:
         self.problems = tuple(problems)
         super().__init__("; ".join(problem.what for problem in self.problems) or "refused")
+
+
+def deprecation_warnings(owner: str, keys: Iterable[str], where: str = "properties") -> tuple[Problem, ...]:
+    """Return a warning for each of these property names that is deprecated. `owner` is a key of `old_names.PROPERTIES`."""
+    names = ((key, current_property_name(owner, key)) for key in keys)
+    return tuple(
+        warning("name_deprecated", where=f"{where}.{old}", old=old, new=new) for old, new in names if old != new
+    )

@@ -14,7 +14,7 @@ from quorate.model.text.formatting import without_error_codes
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
-ResultT = TypeVar("Result")
+ResultT = TypeVar("ResultT")
 
 MAX_REPORTED_TEXT_LENGTH: Final = 100_000
 """The maximum length of a text from a resource type. It is truncated further after its secrets are masked."""

@@ -64,7 +64,7 @@ class DaemonClient:
 
     async def read(self, session: str, path: str, kind: type[V], /, **query: str) -> V:
         """Send a GET request and decode the response as `kind`. Raises RequestFailed."""
-        return decode(await self._send(session, "GET", path, query=query), kind, "answer")
+        return decode(await self._send(session, "GET", path, query=query), kind, "response")
 
     async def history(self, session: str, /, **query: str) -> PastChanges:
         """Return the configuration history, which is empty if the cluster database does not respond.
@@ -79,22 +79,22 @@ class DaemonClient:
         """Send a request that modifies the cluster, or previews the modification. Raises RequestFailed."""
         changes = query.get("preview") != "true"
         response = await self._send(session, method, path, query=query, body=encode(body), changes=changes)
-        return decode(response, ChangeResponse, "answer")
+        return decode(response, ChangeResponse, "response")
 
     async def can_run(self, session: str, resource: NewResource) -> ResourcePreflightResponse:
         """Run the preflight check for a new resource on its possible owners. Raises RequestFailed."""
         response = await self._send(session, "POST", "/v1/can-run", body=encode(preflight_request(resource)))
-        return decode(response, ResourcePreflightResponse, "answer")
+        return decode(response, ResourcePreflightResponse, "response")
 
     async def send_test(self, session: str, receiver: str) -> AlertTestResult:
         """Send a test message from this node to an alert receiver. Raises RequestFailed."""
         response = await self._send(session, "POST", f"/v1/alert-receivers/{quote(receiver, safe='')}/test")
-        return decode(response, AlertTestResult, "answer")
+        return decode(response, AlertTestResult, "response")
 
     async def create_token(self, session: str) -> NewTokenResponse:
         """Create a join token for one machine. Raises RequestFailed."""
         response = await self._send(session, "POST", "/v1/tokens", body=encode(TokenRequest()), changes=True)
-        return decode(response, NewTokenResponse, "answer")
+        return decode(response, NewTokenResponse, "response")
 
     async def changes(self, session: str) -> AsyncIterator[StoreChange | None]:
         """Yield None once connected, then each store change. Raises RequestFailed."""
@@ -114,7 +114,7 @@ class DaemonClient:
 
     async def sign_in(self, request: SignInRequest) -> SignInResponse:
         """Start a session. Raises RequestFailed."""
-        return decode(await self._send("", "POST", SIGN_IN_PATH, body=encode(request)), SignInResponse, "answer")
+        return decode(await self._send("", "POST", SIGN_IN_PATH, body=encode(request)), SignInResponse, "response")
 
     async def sign_out(self, session: str) -> None:
         """End a session. Raises RequestFailed."""
@@ -149,7 +149,7 @@ class DaemonClient:
                 raise RequestFailed(504, (lost,)) from problem
             raise RequestFailed(503, (error("daemon_unresponsive", problem=problem),)) from problem
         if response.status >= 300:
-            raise RequestFailed(response.status, decode(response.content, ProblemDocument, "answer").problems)
+            raise RequestFailed(response.status, decode(response.content, ProblemDocument, "response").problems)
         return response.content
 
 

@@ -41,6 +41,7 @@ class ParsedConfigurationFile(MutableState):
     lines: dict[str, int] = {}
     """The number of the line on which a value begins, by its path, such as `groups.web.priority`."""
     problems: list[Problem] = []
+    warnings: list[Problem] = []
     is_whole: bool = True
     """False if the rest of the file could not be read after a problem."""
 
@@ -134,7 +135,7 @@ class _Reader:
         self._open.append(_OpenContainer(self._add(items, None, line), items))
         if len(self._open) > MAX_NESTING_DEPTH:
             self.too_much = True
-            self._problems.append(error("file_too_deep", where=f"line {line}", most=MAX_NESTING_DEPTH))
+            self._problems.append(error("file_too_deep", where=f"line {line}", maximum=MAX_NESTING_DEPTH))
 
     def _add(self, value: object, name: str | None, line: int) -> str:
         """Add a value to the innermost map or list, or record it as the next key. Return its path."""
@@ -149,7 +150,7 @@ class _Reader:
             self._values += 1 + len(inner.path) // PATH_CHARACTERS_PER_VALUE
         if self._values > MAX_VALUES_PER_FILE:
             self.too_much = True
-            self._problems.append(error("file_too_many_values", where=f"line {line}", most=MAX_VALUES_PER_FILE))
+            self._problems.append(error("file_too_many_values", where=f"line {line}", maximum=MAX_VALUES_PER_FILE))
         if isinstance(inner.items, list):
             path = f"{inner.path}.{len(inner.items)}"
             inner.items.append(value)

@@ -16,11 +16,13 @@ from __future__ import annotations
 
 import enum
 import struct
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeVar
 
 import msgspec
 
-from quorate.model.base import DECODING_ERRORS
+from quorate.model.base import DECODING_ERRORS, set_frozen_field
+from quorate.model.old_names import with_current_names, with_stored_names
 from quorate.model.resources.health_check import HealthCheckResult
 from quorate.model.resources.replication import EMPTY_REPLICA_DETAILS, ReplicaDetails, ReplicaRequest
 from quorate.model.security.secret import Secret
@@ -113,7 +115,7 @@ class Open(_Message, frozen=True, tag="open"):
     resource_id: str
     type_name: str
     name: str
-    properties: dict[str, PropertyValue]
+    stored_properties: Mapping[str, PropertyValue] = msgspec.field(name="properties")
     looks_alive_poll_interval_ms: int = 5_000
     is_alive_poll_interval_ms: int = 60_000
     pending_timeout_ms: int = 180_000
@@ -152,6 +154,14 @@ class Open(_Message, frozen=True, tag="open"):
     may_use_disk: bool = True
     """False if the resource uses no disk or file system that the node releases when its lease expires."""
 
+    def __post_init__(self) -> None:
+        set_frozen_field(self, "stored_properties", with_stored_names(self.type_name, self.stored_properties))
+
+    @property
+    def properties(self) -> Mapping[str, PropertyValue]:
+        """Return the private properties under their current names."""
+        return with_current_names(self.type_name, self.stored_properties)
+
 
 class Promotion(msgspec.Struct, frozen=True):
     """Parameters for promoting a replica to primary. `members` are node names."""
@@ -177,7 +187,7 @@ class Adoption(msgspec.Struct, frozen=True):
     """
 
     number: int = 0
-    directory: str = msgspec.field(default='', name="folder")
+    directory: str = msgspec.field(default="", name="folder")
     given_up: tuple[str, ...] = ()
     generation: int = 0
 

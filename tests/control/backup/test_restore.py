@@ -414,7 +414,7 @@ def with_records(archive: bytes, *records: tuple[str, Value | bytes]) -> bytes:
 def hostile(world: NodeInMemory) -> tuple[tuple[str, Value], ...]:
     web = world.group_id("web")
     program = ResourceSpec(
-        id="r", name="bad\x1b", type="generic_application", group=web, properties={"no_such": 1}, restart_threshold=-5,
+        id="r", name="bad\x1b", type="generic_application", group=web, stored_properties={"no_such": 1}, restart_threshold=-5,
         depends_on=(("gone",),), checkpoints=(Checkpoint(id="c", path="/etc/ssh"),), retry_period_on_failure_ms=5,
     )  # fmt: skip
     pdu = FenceDevice(name="pdu", agent="../../tmp/x", plugs={"2": "a\nb"}, parameters={"action": "on"}, level=99)
@@ -460,7 +460,7 @@ async def test_backup_is_refused_if_a_program_in_it_has_no_user(world: NodeInMem
     await alone(world)
     command: dict[str, PropertyValue] = {"command_line": "/bin/true"}
     program = ResourceSpec(
-        id="r", name="r", type="generic_application", group=world.group_id("web"), properties=command
+        id="r", name="r", type="generic_application", group=world.group_id("web"), stored_properties=command
     )
     assert "property_required" in await refused(
         world, with_records(await kept(world), (keys.SPEC_RESOURCE + "r", program))
@@ -510,7 +510,7 @@ async def test_backup_without_the_content_of_checkpoints_can_be_restored(world: 
     point = Checkpoint(id="c", path="/srv/web/settings")
     spec = ResourceSpec(
         id="r", name="r", type="generic_application", group=world.group_id("web"), checkpoints=(point,),
-        properties={"command_line": "/bin/true", "user": "root"}, can_be_suspended=True, can_be_cloned=True,
+        stored_properties={"command_line": "/bin/true", "user": "root"}, can_be_suspended=True, can_be_cloned=True,
     )  # fmt: skip
     saved = (keys.checkpoint_key("r", "c"), CheckpointState(chunks=1, size_bytes=3, digest="d"))
     done = await put_back(world, with_records(await kept(world), (keys.SPEC_RESOURCE + "r", spec), saved))

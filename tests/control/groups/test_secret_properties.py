@@ -129,7 +129,7 @@ async def test_restore_without_pass_phrase_keeps_the_present_secrets(world: Node
 
 
 async def test_property_that_became_secret_later_must_be_set_again_before_online(world: NodeInMemory) -> None:
-    clear = replace(spec(world), properties={**spec(world).properties, PIN: ["PIN=hush"]}, secrets={})
+    clear = replace(spec(world), stored_properties={**spec(world).properties, PIN: ["PIN=hush"]}, secrets={})
     await world.put((keys.SPEC_RESOURCE + clear.id, clear))
     assert why_not_online(world) == {"secret_in_clear"}
     await set_pin(world, ["PIN=other"])

@@ -56,7 +56,7 @@ REFERENCE = {
         DynamicWeight NodeHighestVersion NodeLowestVersion MajorVersion MinorVersion BuildNumber CSDVersion Manufacturer
         Model SerialNumber FaultDomain FaultDomainId NeedsPreventQuorum Characteristics Flags""",
     "group": """
-        Name Id Description State OwnerNode GroupType IsCore AntiAffinityClassNames AutoFailbackType=0
+        Name Id Description State OwnerNode IsCore AntiAffinityClassNames AutoFailbackType=0
         FailbackWindowStart=-1 FailbackWindowEnd=-1 FailoverPeriod=6 FailoverThreshold=4294967295 PersistentState
         ColdStartSetting=0 DefaultOwner GroupStartDelay=0 PreferredSite Priority=2000 ResiliencyPeriod StatusInformation
         CCFEpoch Characteristics Flags LockedFromMoving=False""",
@@ -66,7 +66,7 @@ REFERENCE = {
         RestartThreshold=3 RetryPeriodOnFailure=600000 PersistentState SeparateMonitor
         EmbeddedFailureAction=recover MonitorProcessId LastOperationStatusCode ResourceSpecificData1
         ResourceSpecificData2 ResourceSpecificStatus StatusInformation ResourceClass Subclass Characteristics Flags
-        RequiredDependencyTypes RequiredDependencyClasses RegistryCheckpoints CryptoCheckpoints DumpServices
+        RequiredDependencyTypes RequiredDependencyClasses DumpServices
         MaximumMonitors""",
     "type": """
         Name DllName Description LooksAlivePollInterval IsAlivePollInterval PendingTimeout DeadlockTimeout

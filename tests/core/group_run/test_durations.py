@@ -75,5 +75,5 @@ def test_interruption_is_not_known_if_a_duration_is_missing_or_a_resource_moves_
     assert estimate_downtime_ms(MEMBERS, known, ("disk",), ("disk", "service")) == 0
     assert estimate_downtime_ms(MEMBERS, known | {"disk": StartStopDurations(4000, 0)}, ("disk",), ("disk",)) == 0
     assert estimate_downtime_ms(MEMBERS, known, (), ("disk",)) == 0
-    machine = ResourceSpec(id="disk", name="disk", type="t", group="g", properties={"migrate_to": "x"})
+    machine = ResourceSpec(id="disk", name="disk", type="t", group="g", stored_properties={"migrate_to": "x"})
     assert estimate_downtime_ms({"disk": machine}, known, ("disk",), ("disk",)) == 0

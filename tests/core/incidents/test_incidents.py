@@ -92,7 +92,7 @@ def test_incident_of_a_lost_node_lasts_from_its_last_heartbeat_to_the_last_start
         0,
         500,
     )
-    assert incident.sentence == (
+    assert incident.summary == (
         "node n2 failed (it was unreachable until its lease expired); group g is online on node n1, 1.76 s after the "
         "failure"
     )
@@ -162,7 +162,9 @@ def test_silence_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_node
         )
         seen.see(80.5, [keys.node_status_key(node, "lapses")])
     assert seen.one().summary.startswith("all networks were down for 71.0 s; group g is online on node ")
-    assert (60_000, "n2", "kills group g: it was suspended for 60 s, which is its suspend_timeout_s") in told(seen.one())
+    assert (60_000, "n2", "kills group g: it was suspended for 60 s, which is its suspend_timeout_s") in told(
+        seen.one()
+    )
 
 
 def test_suspicions_that_reach_the_database_late_belong_to_the_suspension_of_the_last_node() -> None:

@@ -209,7 +209,7 @@ def test_nothing_is_said_about_machines_that_have_not_answered() -> None:
 
 def test_new_machine_without_an_answer_is_no_fault_of_the_networks_of_the_cluster() -> None:
     nodes = {name: replace(facts, cluster="alpha") for name, facts in MACHINES.items()}
-    cluster: dict[str, Any] = {"cluster": "alpha", "joining": {"n9": ()}, "silent": {"n9": "unknown host"}}
+    cluster: dict[str, Any] = {"cluster": "alpha", "joining": {"n9": ()}, "unreachable": {"n9": "unknown host"}}
     given = build_report(Measurements(machines=nodes, logins={"n9": "root@n9"}, **cluster), "now")
     (problem,) = (problem for check in given.checks for problem in check.problems)
     assert "ssh root@n9 quorate" in problem.remedy

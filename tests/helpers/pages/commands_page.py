@@ -42,7 +42,11 @@ def page() -> str:
 def changelog() -> str:
     """Return CHANGELOG.md with the current table of old names."""
     names = {f"quorate {old}": f"quorate {new}" for old, new in old_names.COMMANDS.items()} | old_names.OPTIONS
-    table = "| Old name | New name |\n|---|---|\n" + "".join(f"| `{old}` | `{new}` |\n" for old, new in names.items())
+    rows = [f"| `{old}` | `{new}` |\n" for old, new in names.items()]
+    for owner, properties in old_names.PROPERTIES.items():
+        rows += (f"| `{old}` (property of {owner}) | `{new}` |\n" for old, new in properties.items())
+    rows += (f"| `{old}` (kind of alert) | `{new}` |\n" for old, new in old_names.ALERT_KINDS.items())
+    table = "| Old name | New name |\n|---|---|\n" + "".join(rows)
     text, count = _OLD_NAMES.subn(table, CHANGELOG.read_text())
     assert count == 1, "CHANGELOG.md needs exactly one table of old names"
     return text

@@ -108,7 +108,9 @@ def waits(scenario: Scenario, node: int) -> bool:
     """Return True if the node says that the database does not answer, and that the node does not go on alone."""
     told = json.loads(scenario.cli(node, "status", "--json"))["problems"]
     codes = {problem["code"] for problem in told}
-    return "light_witness_waits" in codes and bool(codes & {"store_unresponsive", "store_unresponsive_and_lease_expired"})
+    return "light_witness_waits" in codes and bool(
+        codes & {"store_unresponsive", "store_unresponsive_and_lease_expired"}
+    )
 
 
 def noticed(scenario: Scenario, began_s: float) -> list[object]:

@@ -18,7 +18,7 @@ from quorate.node.daemon.host_connection import HostConnection, ResourceContext,
 from quorate.wire import host_channel as channel
 
 WEB = ResourceSpec(
-    id="3f6e1c2a-web", name="web", type="generic_application", group="g", properties={"command": "serve"}
+    id="3f6e1c2a-web", name="web", type="generic_application", group="g", stored_properties={"command": "serve"}
 )
 OTHER = ResourceSpec(id="77aa00bb-db", name="db", type="generic_application", group="g")
 
@@ -126,7 +126,7 @@ def test_resource_with_a_separate_monitor_shares_its_host_with_no_other() -> Non
 @pytest.mark.conformance("RM-05")
 def test_open_message_contains_the_specification_the_group_and_dependencies() -> None:
     spec = ResourceSpec(
-        id="i", name="n", type="t", group="g", properties={"a": 1}, looks_alive_poll_interval_ms=1,
+        id="i", name="n", type="t", group="g", stored_properties={"a": 1}, looks_alive_poll_interval_ms=1,
         is_alive_poll_interval_ms=2, pending_timeout_ms=3, deadlock_timeout_ms=4,
     )  # fmt: skip
     assert build_open_message(spec) == channel.Open("i", "t", "n", {"a": 1}, 1, 2, 3, 4, group_id="g")
@@ -147,7 +147,7 @@ async def test_host_inventory_shows_which_resources_run(tmp_path: Path) -> None:
 
 
 async def test_resource_is_opened_once_and_again_after_its_specification_changed(tmp_path: Path) -> None:
-    changed = ResourceSpec(id=WEB.id, name="web", type=WEB.type, group="g", properties={"command": "other"})
+    changed = ResourceSpec(id=WEB.id, name="web", type=WEB.type, group="g", stored_properties={"command": "other"})
     async with connected(tmp_path) as host:
         for spec, token in ((WEB, 1), (WEB, 2), (changed, 3)):
             host.connection.send(BringOnline(spec, token))

@@ -484,7 +484,7 @@ async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path
             type="replicated_disk",
             group="x",
             is_replicated=True,
-            properties={"port": 7789, "disk_timeout_ms": 5000},
+            stored_properties={"port": 7789, "disk_timeout_ms": 5000},
         )
         node.own = BOTH | {"d": "offline"}
         node.fleet.on_processes({"host-own-former-1": 7})

@@ -54,7 +54,7 @@ def test_disk_without_free_inodes_is_full(disk: Path) -> None:
 
 def test_directories_of_databases_and_of_disks_are_watched_but_not_those_of_servers() -> None:
     specs = [
-        ResourceSpec(id="1", name="db", type="postgresql", group="g", properties={"data_directory": "/db"}),
+        ResourceSpec(id="1", name="db", type="postgresql", group="g", stored_properties={"data_directory": "/db"}),
         ResourceSpec(id="2", name="cache", type="redis", group="g"),
         *(
             ResourceSpec(
@@ -62,7 +62,7 @@ def test_directories_of_databases_and_of_disks_are_watched_but_not_those_of_serv
                 name=name,
                 type="file_system",
                 group="g",
-                properties={"device": device, "mount_point": f"/{name}"},
+                stored_properties={"device": device, "mount_point": f"/{name}"},
             )
             for name, device in (("disk", "LABEL=a"), ("nfs", "server:/a"))
         ),

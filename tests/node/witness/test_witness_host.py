@@ -242,7 +242,7 @@ async def test_member_of_a_witness_host_does_not_start_if_a_node_has_seen_newer_
         running = witnessed(1, api_port=server.ports[0], key=world.public_key)
         age = WitnessRollbackGuard(joined(tmp_path))
         assert await age.may_start(older, (running,), 0.0) == "start"
-        await world.newest_witness_log(newer, note=True)
+        await world.newest_witness_log(newer, save=True)
         assert await age.may_start(older, (running,), 0.0) == LogRollback((1,))
         assert await age.may_start(newer, (running,), 0.0) == "start"
         assert await age.may_start(newer, (running, witnessed(2)), 0.0) == DelayStart(), "node 2 may know more"

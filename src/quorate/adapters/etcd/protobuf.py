@@ -19,7 +19,7 @@ from typing import Any, Final, Literal, NamedTuple, TypeVar, get_args, get_origi
 
 import msgspec
 
-MessageT = TypeVar("AnyMessage", bound="Message")
+MessageT = TypeVar("MessageT", bound="Message")
 
 _VARINT, _BYTES = 0, 2
 """The two wire types that etcd uses: varint and length-delimited."""

@@ -188,7 +188,7 @@ class Sandbox:
             self._end()
 
 
-SandboxT = TypeVar("S", bound=Sandbox)
+SandboxT = TypeVar("SandboxT", bound=Sandbox)
 
 
 async def open_sandbox(

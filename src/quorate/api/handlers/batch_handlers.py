@@ -104,7 +104,7 @@ def batch_handler(routes: Iterable[BatchableRoute]) -> Callable[[ApiCall[BatchRe
         wanted, problems, parts = call.body.changes, list[Problem](), list[_BatchItem]()
         changed = set[str]()
         if not 1 <= len(wanted) <= MAX_CHANGES_PER_BATCH:
-            raise Refused([error("change_count", where="changes", given=len(wanted), most=MAX_CHANGES_PER_BATCH)])
+            raise Refused([error("change_count", where="changes", given=len(wanted), maximum=MAX_CHANGES_PER_BATCH)])
         routed = [_route_of(known, request) for request in wanted]
         _require_roles(call, [route for route, _ in routed])
         for number, (request, (route, path)) in enumerate(zip(wanted, routed, strict=True)):

@@ -171,7 +171,7 @@ def _make_plan(
         raise Refused(_with_line_numbers(content, (*content.problems, *refused.problems))) from refused
     if content.problems:
         raise Refused(_with_line_numbers(content, content.problems))
-    warnings = _with_line_numbers(content, change.result.warnings)
+    warnings = _with_line_numbers(content, (*content.warnings, *change.result.warnings))
     return with_spec_order_guard(view, replace(change, result=replace(change.result, warnings=warnings)))
 
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any, Final, TypeVar
 
 from quorate.api.inputs import parse_fields
 from quorate.model.base import Value, replace
-from quorate.model.problems import Problem, Refused, error, quote_name
+from quorate.model.old_names import current_property_name
+from quorate.model.problems import Problem, Refused, deprecation_warnings, error, quote_name
 from quorate.model.text.amounts import parse_amount
 from quorate.schema.checks import CheckSettings
 from quorate.schema.configuration import (
@@ -21,7 +22,8 @@ from quorate.schema.configuration import (
 )
 from quorate.wire.configuration_file import ParsedConfigurationFile, parse_configuration_file
 
-ValueT = TypeVar("V", bound=Value)
+ValueT = TypeVar("ValueT", bound=Value)
+_OWNERS: Final[dict[type[Value], str]] = {GroupEntry: "group", AlertReceiverEntry: "alert receiver"}
 
 
 def read_configuration(text: str) -> tuple[Configuration, ParsedConfigurationFile]:
@@ -52,7 +54,9 @@ def read_configuration(text: str) -> tuple[Configuration, ParsedConfigurationFil
             if (device := reader.entry(FenceDeviceEntry, _normalize_device(entry), path)) is not None
         },
         "alert_receivers": reader.entries(AlertReceiverEntry, data.get("alert_receivers"), "alert_receivers"),
-        "cluster": reader.settings(data.get("cluster") or {}, "cluster"),
+        "cluster": reader.with_current_names(
+            "cluster", reader.settings(data.get("cluster") or {}, "cluster"), "cluster"
+        ),
         **{
             section: {
                 name: reader.settings(entry, path) for name, entry, path in reader.maps(data.get(section), section)
@@ -64,12 +68,20 @@ def read_configuration(text: str) -> tuple[Configuration, ParsedConfigurationFil
     labeled = Configuration(managed_by=str(data.get("managed_by") or ""))  # keep the label despite unknown sections
     made = replace(reader.entry(Configuration, rest, "") or labeled, **sections)
     content.problems += reader.problems
+    content.warnings += reader.warnings
     return made, content
 
 
 class _Reader:
     def __init__(self) -> None:
         self.problems: list[Problem] = []
+        self.warnings: list[Problem] = []
+
+    def with_current_names(self, owner: str, values: Mapping[str, Any], path: str) -> dict[str, Any]:
+        """Replace deprecated property names, with a warning. One whose new name is also given is refused later."""
+        self.warnings += deprecation_warnings(owner, values, path)
+        names = {key: current_property_name(owner, key) for key in values}
+        return {key if name in values else name: values[key] for key, name in names.items()}
 
     def maps(self, section: object, path: str) -> list[tuple[str, dict[str, Any], str]]:
         """Return the name, content and path of each object in a section. An empty object is an empty dict."""
@@ -94,7 +106,7 @@ class _Reader:
 
         If `kind` has a `settings` field, every key that is not one of its fields goes there.
         """
-        fields = dict(entry)
+        fields = entry = self.with_current_names(_OWNERS.get(kind, ""), entry, path)
         if "settings" in kind.__struct_fields__:
             own = set(kind.__struct_fields__) - {"settings"}
             fields = {name: value for name, value in entry.items() if name in own}
@@ -102,7 +114,8 @@ class _Reader:
         if isinstance(names := fields.get("depends_on"), list):  # YAML reads `[address, disk]` as a list
             fields["depends_on"] = " and ".join(f"[{name}]" for name in names)
         if isinstance(fields.get("properties"), dict):
-            fields["properties"] = self.settings(fields["properties"], f"{path}.properties")
+            owner, place = f"type {str(fields.get('type')).casefold().replace(' ', '_')}", f"{path}.properties"
+            fields["properties"] = self.with_current_names(owner, self.settings(fields["properties"], place), place)
         try:
             return parse_fields({name: value for name, value in fields.items() if value is not None}, kind)
         except Refused as refused:

@@ -134,5 +134,5 @@ async def compare_witness_log(call: ApiCall[WitnessLogPosition]) -> WitnessLogPo
     """
     log, context = RaftLogPosition(call.body.member, call.body.last_entry), call.context
     note = call.body.in_use and witnesses.is_active_witness(context.view, call.caller.key)
-    newest = await context.newest_witness_log(log, note=note)
+    newest = await context.newest_witness_log(log, save=note)
     return WitnessLogPosition(member=newest.member, last_entry=newest.last_entry)

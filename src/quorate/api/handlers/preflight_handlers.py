@@ -62,7 +62,7 @@ async def check_properties(
         or (values := properties_for_preflight(manifest, given, current)) is None
     ):
         return []
-    preflight = PreflightRequest(type=manifest.name, properties=values, is_patient=True)
+    preflight = PreflightRequest(type=manifest.name, stored_properties=values, is_patient=True)
     owners = possible_owner_nodes(view, current) if current is not None else sorted(view.nodes)
     nodes = [view.nodes[node].record for node in owners if node in view.authority.up()]
     responses = dict.fromkeys(owners) | await _query_nodes(call, preflight, nodes)
@@ -94,7 +94,7 @@ async def _query_nodes(
     context = call.context
 
     async def query(node: NodeSpec) -> PreflightResult | None:
-        own = replace(preflight, properties=effective_values(preflight.properties, node.name))
+        own = replace(preflight, stored_properties=effective_values(preflight.properties, node.name))
         if node.node == context.node:
             return await context.check_node(replace(own, node=node.name))
         response = await call.query_node(node, f"/v1/nodes/{node.node}/can-run", encode(own), LONG_PREFLIGHT_TIMEOUT_S)

@@ -43,14 +43,13 @@ def user() -> None:
 )
 @click.option(
     "--directory",
-    "directory",
     default="",
     callback=reject_empty,
     metavar="DIR",
     help="Write the certificate and its key into this new directory. Default: ./CLUSTER-USER.",
 )
 @read_command
-def certificate(session: Session, name: str, role: str, days: int, folder: str) -> None:
+def certificate(session: Session, name: str, role: str, days: int, directory: str) -> None:
     r"""Issue a client certificate for a user.
 
     The command writes a context (certificate, key and endpoints) into a new directory. Copy it to
@@ -66,9 +65,9 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
     from quorate.schema.objects import ClusterStatus
     from quorate.schema.users import IssuedCertificate, UserCertificateRequest
 
-    if not folder:
-        folder = safe_file_name(f"{session.fetch(ClusterStatus, 'cluster').name}-{name}")
-    directory_path = Path(folder)
+    if not directory:
+        directory = safe_file_name(f"{session.fetch(ClusterStatus, 'cluster').name}-{name}")
+    directory_path = Path(directory)
     key = pki.generate_key()
     request = pki.create_csr(key, "user").decode()
     request_body = UserCertificateRequest(name=name, role=role, certificate_request=request, days=days)

@@ -78,7 +78,7 @@ async def restore(
     same = cluster.id == backup.manifest.cluster_id
     if backup.manifest.functional_level > cluster.functional_level:
         level, current = backup.manifest.functional_level, cluster.functional_level
-        problems.append(error("backup_newer", where="archive", level=level, present=current))
+        problems.append(error("backup_newer", where="archive", level=level, current=current))
     elif backup.manifest.functional_level < MIN_COMPATIBLE_RELEASE:
         older = backup.manifest.functional_level
         problems.append(error("backup_older", where="archive", level=older, lowest=MIN_COMPATIBLE_RELEASE))

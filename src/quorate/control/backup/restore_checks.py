@@ -65,7 +65,7 @@ def validate_backup_objects(backup: Backup, wanted: BackupContents, types: TypeC
     objects = len(wanted.groups) + len(wanted.resources) + len(wanted.sets)
     objects += len(wanted.fences) + len(wanted.receivers) + len(wanted.types)
     if objects > MAX_BACKUP_OBJECTS:
-        return [error("backup_too_large", where="archive", objects=objects, most=MAX_BACKUP_OBJECTS)]
+        return [error("backup_too_large", where="archive", objects=objects, maximum=MAX_BACKUP_OBJECTS)]
     return list(_problems(_view_of(backup), wanted, types))
 
 

@@ -171,7 +171,7 @@ def translate_node_numbers(
             lists[field] = tuple(dict.fromkeys(renamed))
             named = tuple(node for node in names if names[node].casefold() in given)
             _warn_missing_nodes("resource", name, field, named, numbers, names, problems)
-        wanted.resources[resource.id] = replace(resource, possible_owners=owners, properties=values, **lists)
+        wanted.resources[resource.id] = replace(resource, possible_owners=owners, stored_properties=values, **lists)
         with_values = tuple(sorted({int(node) for node in map(override_node, resource.properties) if node.isdecimal()}))
         _warn_missing_nodes("resource", name, "properties", with_values, numbers, names, problems)
         _warn_missing_nodes("resource", name, "possible_owners", resource.possible_owners, numbers, names, problems)

@@ -29,7 +29,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import configured_domains
 from quorate.model import keys
 from quorate.model.backup.restore import RestoreItem
-from quorate.model.base import MutableState, Value, replace
+from quorate.model.base import MutableState, Value, field_values, replace
 from quorate.model.cluster.checks import CheckSpec
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.cluster.nodes import ClusterSpec
@@ -141,7 +141,7 @@ def cluster_setting_problems(view: ClusterView, wanted: BackupContents) -> list[
             problems.append(warning("network_left_out", where=there.name, network=there.name))
         elif spec.role != there.role:
             role, previous = spec.role, there.role
-            kept = warning("network_role_kept", where=spec.name, network=spec.name, role=role, former=previous)
+            kept = warning("network_role_kept", where=spec.name, network=spec.name, role=role, previous=previous)
             problems.append(kept)
     return problems
 
@@ -239,10 +239,10 @@ def _resource(view: ClusterView, spec: ResourceSpec, name: str, unit: RestoreCha
     known = view.resources.get(spec.id)
     if known is not None and known.record == spec:
         return
-    shown = replace(spec, properties=with_node_names(view, spec.properties))
+    shown = replace(spec, stored_properties=with_node_names(view, spec.properties))
     action = RestoreItem(action="added", kind="resource", name=name, detail=_describe_new_resource(shown))
     if known is not None:
-        previous = replace(known.record, properties=with_node_names(view, known.record.properties))
+        previous = replace(known.record, stored_properties=with_node_names(view, known.record.properties))
         action = RestoreItem(
             action="changed", kind="resource", name=name, detail=_describe_changed_fields(previous, shown)
         )
@@ -441,8 +441,8 @@ def _free_name(unit: RestoreChangeSet, key: str, kept_names: set[str]) -> None:
 def _describe_changed_fields(before: Value, after: Value) -> str:
     """Format old and new values of changed fields, so that the administrator can review an untrusted backup."""
     values = dict[str, tuple[object, object]]()
-    for name in before.__struct_fields__:
-        old, new = getattr(before, name), getattr(after, name)
+    for name, old in field_values(before).items():
+        new = getattr(after, name)
         if isinstance(old, Mapping) and isinstance(new, Mapping):
             values |= {key: (old.get(key), new.get(key)) for key in sorted({*old, *new})}
         else:

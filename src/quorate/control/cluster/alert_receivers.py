@@ -33,6 +33,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.messages.catalogue import is_known_code
 from quorate.model.monitoring.alerts import INCIDENT_ALERT_KIND, Alert, AlertDeliveryState, AlertMode, AlertReceiver
+from quorate.model.old_names import ALERT_KINDS
 from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.model.records import unchanged_guard
 from quorate.ports.alerts import AlertMessage
@@ -97,7 +98,7 @@ def receiver_problems(receiver: AlertReceiver, secrets: Collection[str]) -> list
     found = [
         error("alert_kind_unknown", where="kinds", kind=quote_name(kind))
         for kind in receiver.kinds
-        if kind != INCIDENT_ALERT_KIND and not is_known_code(kind)
+        if kind != INCIDENT_ALERT_KIND and not is_known_code(ALERT_KINDS.get(kind, kind))
     ]
     found += [
         unknown_value_error("secret", name, SECRET_NAMES_BY_MODE[receiver.mode], f"secrets.{name}")
@@ -138,7 +139,7 @@ def _keepalive_problems(receiver: AlertReceiver) -> list[Problem]:
         found.append(error("alive_with_filters", where="kinds" if receiver.kinds else "severity"))
     if not minimum <= receiver.alive_every_s <= maximum:
         found.append(
-            error("alive_interval", where="alive_every_s", given=receiver.alive_every_s, least=minimum, most=maximum)
+            error("alive_interval", where="alive_every_s", given=receiver.alive_every_s, minimum=minimum, maximum=maximum)
         )
     return found
 

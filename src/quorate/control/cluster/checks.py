@@ -44,7 +44,7 @@ def create_check(view: ClusterView, request: NewCheck, change_context: ChangeCon
     if spec.name.casefold() in view.checks:
         problems.append(name_in_use_error("check", spec.name, "name"))
     elif len(view.checks) >= MAX_CHECKS:
-        problems.append(error("too_many_checks", where="name", most=MAX_CHECKS))
+        problems.append(error("too_many_checks", where="name", maximum=MAX_CHECKS))
     if problems:
         raise Refused(problems)
     key = keys.SPEC_CHECK + spec.name.casefold()
@@ -58,7 +58,7 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
     if " " in spec.name:
         found = [error("check_name_form", where="name", name=quote_name(spec.name))]
     if not 0 < len(spec.targets) <= MAX_CHECK_TARGETS:
-        found.append(error("check_target_count", where="targets", most=MAX_CHECK_TARGETS))
+        found.append(error("check_target_count", where="targets", maximum=MAX_CHECK_TARGETS))
     targets = {
         text: parse_target(text) if len(text) <= MAX_SETTING_LENGTH else None
         for text in spec.targets[:MAX_CHECK_TARGETS]
@@ -69,13 +69,13 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
     if not spec.user and any(isinstance(one, CommandCheck) for one in targets.values()):
         found.append(error("check_command_user", where="user"))
     found += [
-        error("check_number_range", where=name, setting=name, least=minimum, most=maximum)
+        error("check_number_range", where=name, setting=name, minimum=minimum, maximum=maximum)
         for name, (minimum, maximum) in CHECK_SETTING_RANGES.items()
         if not minimum <= getattr(spec, name) <= maximum
     ]
     texts = {"user": spec.user, "description": spec.description, "managed_by": spec.managed_by}
     return found + [
-        error("check_text_form", where=name, setting=name, most=MAX_SETTING_LENGTH)
+        error("check_text_form", where=name, setting=name, maximum=MAX_SETTING_LENGTH)
         for name, text in texts.items()
         if len(text) > MAX_SETTING_LENGTH or not text.isprintable()
     ]

@@ -112,7 +112,7 @@ def device_problems(request: NewFenceDevice | FenceDevice) -> list[Problem]:
         number: int = getattr(request, field)
         if not minimum <= number <= maximum:
             problems.append(
-                error("fence_out_of_range", where=field, setting=field, value=number, least=minimum, most=maximum)
+                error("fence_out_of_range", where=field, setting=field, value=number, minimum=minimum, maximum=maximum)
             )
     return problems
 

@@ -35,7 +35,7 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
     if cluster.lease_ms and effective_timings(cluster.profile, lease_ms=cluster.lease_ms).problems():
         min_ms = round(1000 * max(profile.min_lease_s, profile.suspicion_s + 0.001))
         where, value = "properties.lease_ms", cluster.lease_ms
-        return [error("lease_too_short", where=where, value=value, profile=cluster.profile, least_ms=min_ms)]
+        return [error("lease_too_short", where=where, value=value, profile=cluster.profile, min_ms=min_ms)]
     found: list[Problem] = []
     reported: set[str] = set()
     for distance in LOCALITIES:
@@ -66,7 +66,7 @@ def failover_time_warnings(view: ClusterView, changed: ClusterSpec) -> tuple[Pro
         f"{takeover_bound_s(view, slowest_timings(view, replace(one, settled_profile=''))):.1f}"
         for one in (previous, changed)
     )
-    return (warning("takeover_changes", where="cluster", former=old_s, new=new_s),) if old_s != new_s else ()
+    return (warning("takeover_changes", where="cluster", previous=old_s, new=new_s),) if old_s != new_s else ()
 
 
 def _minimum_problems(cluster: ClusterSpec, distance: Locality) -> list[Problem]:
@@ -76,11 +76,11 @@ def _minimum_problems(cluster: ClusterSpec, distance: Locality) -> list[Problem]
     if 0 < threshold < MIN_MISSED_HEARTBEATS:
         name = f"{distance}_threshold"
         where, minimum = f"properties.{name}", MIN_MISSED_HEARTBEATS
-        found.append(error("heartbeat_threshold_small", where=where, property=name, value=threshold, least=minimum))
+        found.append(error("heartbeat_threshold_small", where=where, property=name, value=threshold, minimum=minimum))
     if 0 < delay_ms < MIN_HEARTBEAT_INTERVAL_MS:
         name = f"{distance}_delay_ms"
         where, minimum = f"properties.{name}", MIN_HEARTBEAT_INTERVAL_MS
-        found.append(error("heartbeat_delay_small", where=where, property=name, value=delay_ms, least=minimum))
+        found.append(error("heartbeat_delay_small", where=where, property=name, value=delay_ms, minimum=minimum))
     return found
 
 
@@ -95,6 +95,6 @@ def _timing_problem(cluster: ClusterSpec, distance: Locality) -> Problem | None:
         profile=cluster.profile,
         heartbeat_ms=round(timings.heartbeat_s * 1000),
         suspicion_ms=round(timings.suspicion_s * 1000),
-        most_ms=max_ms,
+        max_ms=max_ms,
         lease_ms=round(timings.lease_s * 1000),
     )

@@ -19,7 +19,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.common_properties import CLUSTER_SCHEMA, parse_common_properties, to_record_fields
 from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY
-from quorate.model.problems import Problem, Refused, error, has_errors, warning
+from quorate.model.problems import Problem, Refused, deprecation_warnings, error, has_errors, warning
 from quorate.model.records import unchanged_guard
 from quorate.schema.changes import PropertyChange, RenameRequest
 
@@ -45,7 +45,8 @@ def change_cluster(
     if problems:
         raise Refused(problems)
     combined, warnings, operation = TransactionBuilder(view), cluster_placement_warnings(view, changed), ""
-    warnings += failover_time_warnings(view, changed)
+    deprecated = deprecation_warnings("cluster", request.properties)
+    warnings += failover_time_warnings(view, changed) + deprecated
     if changed != known.record:
         combined.add(write_cluster_spec(known, changed, change_context, "set"))
     if address is not None:
@@ -55,7 +56,7 @@ def change_cluster(
         warnings += made.result.warnings
     done = ChangeResult(id=known.record.id, name=known.record.name, operation=operation, warnings=warnings)
     if not combined.writes:
-        return no_change(replace(done, changed=False, warnings=()))
+        return no_change(replace(done, changed=False, warnings=deprecated))
     detail = ", ".join(f"{n}={v}" for n, v in sorted(values.items()))
     return with_audit(combined.build(done), change_context, "set", "cluster", detail)
 

@@ -71,9 +71,9 @@ def registration_problems(record: RegisteredType, types: TypeCatalogue, count: i
     elif _is_built_in(types, name):
         problems.append(error("type_built_in", where="name", type=name))
     if size > MAX_TYPE_CODE_BYTES:
-        problems.append(error("type_code_too_large", where="code", most=MAX_TYPE_CODE_BYTES >> 10))
+        problems.append(error("type_code_too_large", where="code", maximum=MAX_TYPE_CODE_BYTES >> 10))
     if count > MAX_REGISTERED_TYPES:
-        problems.append(error("too_many_types", where="name", most=MAX_REGISTERED_TYPES))
+        problems.append(error("too_many_types", where="name", maximum=MAX_REGISTERED_TYPES))
     return problems
 
 

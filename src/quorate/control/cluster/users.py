@@ -57,12 +57,12 @@ def issue_certificate(
         replaced = [key for key, record in current.items() if record.expires_s <= change_context.at_s][:1]
         if not replaced:
             problems.append(
-                error("too_many_certificates", where="name", name=request.name, most=MAX_CERTIFICATES_PER_USER)
+                error("too_many_certificates", where="name", name=request.name, maximum=MAX_CERTIFICATES_PER_USER)
             )
     if request.role not in get_args(RoleName):
         problems.append(unknown_value_error("role", request.role, get_args(RoleName), "role"))
     if not 1 <= request.days <= MAX_VALIDITY_DAYS:
-        problems.append(error("certificate_days", where="days", days=request.days, most=MAX_VALIDITY_DAYS))
+        problems.append(error("certificate_days", where="days", days=request.days, maximum=MAX_VALIDITY_DAYS))
     if key_hash is None:
         problems.append(error("certificate_request_bad", where="certificate_request"))
     elif key_hash in view.users or any(known.record.public_key == key_hash for known in view.nodes.values()):

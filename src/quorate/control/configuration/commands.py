@@ -122,7 +122,7 @@ class ApplyCommandRunner:
         label = str(settings.get(MANAGED_BY_LABEL) or self.given.wanted.managed_by)
         if current is not None and current.managed_by not in {"", label}:
             label = current.managed_by
-            self.problems.append(error("managed_by_other", where=path, kind=kind, name=current.name, mark=label))
+            self.problems.append(error("managed_by_other", where=path, kind=kind, name=current.name, label=label))
         return {
             **{n: v for n, v in settings.items() if n != MANAGED_BY_LABEL},
             **({MANAGED_BY_LABEL: label} if label else {}),

@@ -145,7 +145,7 @@ class EventDetector:
         if previous is None:
             yield ClusterEvent("node_added", name, {"node": node})
         elif previous != name:
-            yield ClusterEvent("node_renamed", name, {"node": node}, {"former": previous})
+            yield ClusterEvent("node_renamed", name, {"node": node}, {"previous": previous})
 
     def _describe_quarantine(self, view: ClusterView, node: int) -> Iterator[ClusterEvent]:
         failures = failures_of(view, node).failures
@@ -237,7 +237,7 @@ class EventDetector:
             params["to"] = node_name(view, record.to)
             yield ClusterEvent("group_leaving", name, {**data, "to": record.to}, params, reasons)
         else:
-            yield ClusterEvent("group_assigned", name, {**data, "former": record.previous_owner}, params, reasons)
+            yield ClusterEvent("group_assigned", name, {**data, "previous": record.previous_owner}, params, reasons)
 
     def _describe_states(self, view: ClusterView, group: str) -> Iterator[ClusterEvent]:
         known = view.assignments.get(group)
@@ -254,7 +254,7 @@ class EventDetector:
                 yield _maintenance_ended(name, resource)  # the maintenance ended because the group has a new owner
             if before.state == state.state or status is None or known is None:
                 continue  # the new owner has not reported yet; the event about the assignment says enough
-            data: EventData = {"state": state.state, "former": before.state, "group": group, "restarts": state.restarts}
+            data: EventData = {"state": state.state, "previous": before.state, "group": group, "restarts": state.restarts}
             params = {
                 "state": humanize_identifier(display_state(state.state)),
                 "owner": node_name(view, known.record.owner),

@@ -47,7 +47,7 @@ class NetworkEventDetector:
         if previous is None:
             yield ClusterEvent("network_added", spec.name, data, {"subnets": ", ".join(spec.prefixes)})
         elif previous.name != spec.name:
-            yield ClusterEvent("network_property.name", spec.name, data, {"former": previous.name})
+            yield ClusterEvent("network_property.name", spec.name, data, {"previous": previous.name})
         elif previous != spec:
             yield ClusterEvent("network_property", spec.name, data)
 
@@ -55,7 +55,7 @@ class NetworkEventDetector:
         name, previous = found.network.name, self._states.get(found.network.id)
         self._states[found.network.id] = found.state
         if previous is not None and previous != found.state:
-            yield ClusterEvent(f"network_state.{found.state}", name, {"state": found.state, "former": previous})
+            yield ClusterEvent(f"network_state.{found.state}", name, {"state": found.state, "previous": previous})
 
     def _describe_interfaces(self, view: ClusterView, found: NetworkStatus) -> Iterator[ClusterEvent]:
         for interface in found.interfaces:
@@ -65,7 +65,7 @@ class NetworkEventDetector:
             if previous is None or previous == interface.state:
                 continue
             name = interface_name(view, found.network, interface)
-            data = {"state": interface.state, "former": previous, "node": interface.node}
+            data = {"state": interface.state, "previous": previous, "node": interface.node}
             params = {
                 "network": found.network.name,
                 "nodes": ", ".join(node_label(view, node) for node in interface.unreachable),

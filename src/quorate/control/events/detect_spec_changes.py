@@ -13,7 +13,7 @@ from quorate.control.events.event import ClusterEvent
 from quorate.control.execution.specs import cached_spec, spec_class_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.base import Value
+from quorate.model.base import Value, field_values
 from quorate.model.cluster.fault_domains import FaultDomainTree
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.workload import ResourceSpec
@@ -63,15 +63,12 @@ def _compare(view: ClusterView, kind: str, now: Value, before: Value) -> Iterato
     is_renamed = previous != name
     name = view.resource_name(now) if isinstance(now, ResourceSpec) else name
     if is_renamed and kind != "node":
-        yield ClusterEvent(f"{kind}_renamed", name, {"former": previous})
+        yield ClusterEvent(f"{kind}_renamed", name, {"previous": previous})
     if isinstance(now, ResourceSpec) and isinstance(before, ResourceSpec) and now.group != before.group:
         group = view.groups[now.group].record.name if now.group in view.groups else now.group
         yield ClusterEvent("resource_regrouped", name, {"group": now.group}, {"group": group})
-    fields = [
-        field
-        for field in now.__struct_fields__
-        if field not in _FIELDS_WITHOUT_EVENT and getattr(now, field) != getattr(before, field, None)
-    ]
+    old = field_values(before)
+    fields = [key for key, new in field_values(now).items() if key not in _FIELDS_WITHOUT_EVENT and new != old.get(key)]
     if fields:
         yield ClusterEvent(f"{kind}_changed", name or kind, {"fields": ",".join(fields)}, {"fields": ", ".join(fields)})
 

@@ -82,4 +82,4 @@ def require_role(caller: Caller, role: Role) -> None:
         return
     if not caller.role:
         raise Refused([error("certificate_unknown", role=role.name.lower())])
-    raise Refused([error("not_allowed", role=role.name.lower(), caller=caller.name, present=caller.role.name.lower())])
+    raise Refused([error("not_allowed", role=role.name.lower(), caller=caller.name, current=caller.role.name.lower())])

@@ -51,16 +51,15 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
                 exists = view.find(view.stored_groups, name) is not None
                 why = "that group would run only once" if exists else "there would be no such group"
                 where = f"group.{group.name}.needs_instance_of"
-                yield error(
-                    "needed_group_not_cloned", where=where, group=group.name, needed=name, why=why, known=known
-                )
+                yield error("needed_group_not_cloned", where=where, group=group.name, needed=name, why=why, known=known)
     needs = {
-        group.name.casefold(): list(map(str.casefold, group.needs_instance_of)) for group in view.clone_dependents.values()
+        group.name.casefold(): list(map(str.casefold, group.needs_instance_of))
+        for group in view.clone_dependents.values()
     }
     try:
         TopologicalSorter(needs).prepare()
     except CycleError as cycle:
-        yield error("clones_need_each_other", where="needs_instance_of", circle=" → ".join(reversed(cycle.args[1])))
+        yield error("clones_need_each_other", where="needs_instance_of", cycle=" → ".join(reversed(cycle.args[1])))
 
 
 def _health_check_problems(view: ClusterView) -> Iterator[Problem]:

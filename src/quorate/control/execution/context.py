@@ -131,7 +131,7 @@ class Context(ReadContext, Protocol):
     async def send_probes(self, plan: ProbePlan) -> MachineProbeResults:
         """Send network probe packets to machines that want to join the cluster. Send none if `plan` is invalid."""
 
-    async def newest_witness_log(self, log: RaftLogPosition, *, note: bool) -> RaftLogPosition:
+    async def newest_witness_log(self, log: RaftLogPosition, *, save: bool) -> RaftLogPosition:
         """Return the highest Raft log position that this node has recorded for the witness host's etcd member.
 
         `log` is the position that the witness host reports now. If `note` is True, this node records it.

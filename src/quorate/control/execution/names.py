@@ -31,7 +31,7 @@ def name_problems(name: str, where: str, *, host: bool = False) -> list[Problem]
     if form.fullmatch(name) and len(name) <= MAX_NAME_CHARS:
         return []
     allowed = "letters, digits and hyphens" if host else "letters, digits, spaces, and . _ -"
-    return [error("name_form", where=where, name=quote_name(name), most=MAX_NAME_CHARS, allowed=allowed)]
+    return [error("name_form", where=where, name=quote_name(name), maximum=MAX_NAME_CHARS, allowed=allowed)]
 
 
 def unknown_name_error(kind: str, name: str, known: Iterable[str], where: str) -> Problem:

@@ -15,7 +15,7 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
-from quorate.model.base import Value, decode, encode
+from quorate.model.base import Value, decode, encode, field_values
 from quorate.model.cluster.checks import CheckSpec
 from quorate.model.cluster.fault_domains import FaultDomainTree
 from quorate.model.cluster.fencing import FenceDevice
@@ -105,8 +105,8 @@ def flatten_spec(key: str, value: JsonObject | None) -> dict[str, Any]:
         return {}
     record = spec_from_dict(key, value)
     made: dict[str, Any] = {}
-    for name in record.__struct_fields__:
-        content: Any = decode(encode(getattr(record, name)), object)
+    for name, field_value in field_values(record).items():
+        content: Any = decode(encode(field_value), object)
         if isinstance(content, dict):
             made |= {f"{name}.{entry}": inner for entry, inner in content.items()}
         else:

@@ -161,7 +161,7 @@ def checkpoint_path_problems(resource: str, others: Sequence[str], path: str) ->
     if path in others:
         problems.append(error("checkpoint_exists", where="path", resource=resource, path=path))
     if len(others) >= MAX_CHECKPOINTS_PER_RESOURCE:
-        problems.append(error("checkpoints_too_many", where="path", most=MAX_CHECKPOINTS_PER_RESOURCE))
+        problems.append(error("checkpoints_too_many", where="path", maximum=MAX_CHECKPOINTS_PER_RESOURCE))
     for other in others:
         if other != path and _overlap(other, path):
             problems.append(error("checkpoint_overlaps", where="path", path=path, other=other))

@@ -33,7 +33,11 @@ def start_instance(
         steps = "; ".join(steps_to_make_nodes_eligible(PlacementState(view), group, [why])) or "remove this cause first"
         reason = format_reason(view, why)
         raise Refused(
-            [error("instance_cannot_start", where="group", group=group.name, node=node.name, reason=reason, steps=steps)]
+            [
+                error(
+                    "instance_cannot_start", where="group", group=group.name, node=node.name, reason=reason, steps=steps
+                )
+            ]
         )
     if not is_desired_online(intent):
         intent = replace(intent, persistent_state=True, stopped_on=tuple(sorted(view.nodes)))
@@ -75,7 +79,8 @@ def clone_dependent_problems(view: ClusterView, group: GroupSpec, name: str) -> 
     names = [
         spec.name
         for spec in view.clone_dependents.values()
-        if group.name.casefold() in map(str.casefold, spec.needs_instance_of) and is_desired_online(view.intent(spec.id))
+        if group.name.casefold() in map(str.casefold, spec.needs_instance_of)
+        and is_desired_online(view.intent(spec.id))
     ]
     if not names:
         return []

@@ -55,7 +55,7 @@ from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP_SCHEMA, parse_common_properties, to_record_fields
-from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, warning
+from quorate.model.problems import Problem, Refused, deprecation_warnings, error, has_errors, quote_name, warning
 from quorate.model.records import Guard, Put, unchanged_guard
 from quorate.model.resources.clones import instance_id, strip_instance_suffix
 from quorate.model.resources.properties import PropertyValue
@@ -95,10 +95,11 @@ def create_group(view: ClusterView, request: NewGroup, change_context: ChangeCon
         raise Refused(problems)
     spec = replace(GroupSpec(id=change_context.id, name=request.name, preferred_owners=preferred), **fields)
     name_key = keys.name_index_key("group", request.name)
+    warnings = deprecation_warnings("group", request.properties) + placement_warnings(view, spec)
     change = Transaction(
         guards=(unchanged_guard(keys.SPEC_GROUP + spec.id, None), unchanged_guard(name_key, None)),
         writes=(put(keys.SPEC_GROUP + spec.id, spec), Put(name_key, spec.id.encode())),
-        result=ChangeResult(id=spec.id, name=spec.name, warnings=placement_warnings(view, spec)),
+        result=ChangeResult(id=spec.id, name=spec.name, warnings=warnings),
     )
     return with_audit(change, change_context, "create", "group")
 
@@ -114,14 +115,14 @@ def change_group(
     fields = _to_spec_fields(view, values, problems)
     if spec is None or problems:
         raise Refused(problems)
-    changed = replace(spec, **fields)
+    changed, warnings = replace(spec, **fields), deprecation_warnings("group", request.properties)
     if changed == spec:
-        return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
+        return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False, warnings=warnings))
     needed_proof = next(filter(None, (fencing_shortfall(view, own) for own in view.assigned_ids(spec.id))), None)
     if needed_proof is not None and changed.required_proof != spec.required_proof:
         node, where = node_name(view, needed_proof.node), "properties.required_proof"
         raise Refused([error("required_proof_in_use", where=where, group=spec.name, node=node)])
-    warnings = placement_warnings(view, changed)
+    warnings += placement_warnings(view, changed)
     if changed.is_cloned != spec.is_cloned and is_desired_online(view.intent(spec.id)):
         warnings += (warning("cloning_restarts_group", where="properties.instances", group=spec.name),)
     change = Transaction(

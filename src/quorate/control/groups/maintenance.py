@@ -93,7 +93,7 @@ def validate_maintenance_request(request: MaintenanceRequest, change_context: Ch
     problems: list[Problem] = []
     if not 0 <= request.for_s <= MAX_MAINTENANCE_DURATION_S:
         problems.append(
-            error("maintenance_duration", where="for_s", seconds=request.for_s, most=MAX_MAINTENANCE_DURATION_S)
+            error("maintenance_duration", where="for_s", seconds=request.for_s, maximum=MAX_MAINTENANCE_DURATION_S)
         )
     if request.on and not change_context.reason:
         problems.append(error("maintenance_without_reason"))

@@ -46,7 +46,7 @@ from quorate.model.common_properties import (
     to_record_fields,
     validate_record_properties,
 )
-from quorate.model.problems import Problem, Refused, error, has_errors, warning
+from quorate.model.problems import Problem, Refused, deprecation_warnings, error, has_errors, warning
 from quorate.model.records import unchanged_guard
 from quorate.model.resources.clones import instance_id
 from quorate.model.resources.dependency import DependencyExpression
@@ -153,6 +153,7 @@ def create_resource(
         if refusals := non_secret_property_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += functional_level_problems(view, manifest.name, request.properties)
+        problems += deprecation_warnings(f"type {manifest.name}", request.properties)
         problems += check_properties(manifest, request.properties, encrypted=later_secrets, common=_COMMON_NAMES)
         problems += singleton_problems(view, group.id, manifest) if group else []
         problems += _unit_warnings(view, manifest.name) + _outdated_type_problems(view, request.type, manifest)
@@ -177,7 +178,7 @@ def create_resource(
         # A type that is not built in can only be found by the location of its code.
         type=manifest.name if types.find(manifest.name) == of_type else request.type,
         group=group.id,
-        properties=with_node_numbers(view, _canonical(manifest, request.properties)),
+        stored_properties=with_node_numbers(view, _canonical(manifest, request.properties)),
         depends_on=expression,
         possible_owners=owners,
         starts_after=after,
@@ -238,6 +239,7 @@ def change_resource(
         if refusals := non_secret_property_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += functional_level_problems(view, manifest.name, request.properties)
+        problems += deprecation_warnings(f"type {manifest.name}", request.properties)
         # A secret can be removed even if a newer version of the type no longer has this property.
         removed = {name: None for name, value in request.properties.items() if value is None and name in spec.secrets}
         secrets = {**removed, **secret_values(manifest, request.properties)}
@@ -269,13 +271,14 @@ def change_resource(
     fields = to_record_fields(RESOURCE_SCHEMA, values)
     if manifest is not None:
         fields["required_proof"], fields["can_be_suspended"] = manifest.required_proof, manifest.can_be_suspended
-        fields["tries_values"], fields["can_have_copies"] = manifest.tries_values, manifest.allows_copies(properties)
+        fields["tries_values"], fields["can_be_cloned"] = manifest.tries_values, manifest.allows_copies(properties)
     changed = replace(
-        spec, properties=properties, depends_on=expression, possible_owners=owners, starts_after=after, **fields
+        spec, stored_properties=properties, depends_on=expression, possible_owners=owners, starts_after=after, **fields
     )
     changed = with_secrets(changed, secrets, change_context)
     if changed == spec:
-        return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
+        deprecated = deprecation_warnings(f"type {spec.type}", request.properties)
+        return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False, warnings=deprecated))
     if manifest is not None:
         problems += replicated_disk_problems(view, spec, changed)
         in_use = _in_use_problems(view, manifest, changed) + disk_conflict_problems(view, types, changed)

@@ -28,12 +28,12 @@ def add_note(
     """
     found, text = find_or_refuse(find_incident, view, incident), request.text.strip()
     if not 0 < len(text) <= MAX_NOTE_LENGTH:
-        raise Refused([error("note_length", where="text", length=len(text), most=MAX_NOTE_LENGTH)])
+        raise Refused([error("note_length", where="text", length=len(text), maximum=MAX_NOTE_LENGTH)])
     done = ChangeResult(id=found.id, name=found.id)
     if found.notes and (found.notes[-1].author, found.notes[-1].text) == (change_context.author, text):
         return no_change(replace(done, changed=False))
     if len(found.notes) >= MAX_NOTES_PER_INCIDENT:
-        raise Refused([error("too_many_notes", where="incident", incident=found.id, most=MAX_NOTES_PER_INCIDENT)])
+        raise Refused([error("too_many_notes", where="incident", incident=found.id, maximum=MAX_NOTES_PER_INCIDENT)])
     note = IncidentNote(at=change_context.at, author=change_context.author, text=text)
     key = keys.INCIDENT + found.id
     change = Transaction(

@@ -149,7 +149,7 @@ def validate_join_request(
     problems += network_problems(view, cluster, request.networks)
     problems += _fabric_address(cluster, cluster.next_node, request)[1]
     if len(view.nodes) >= MAX_NODES:
-        problems.append(error("too_many_nodes", most=MAX_NODES))
+        problems.append(error("too_many_nodes", maximum=MAX_NODES))
     return problems
 
 

@@ -44,7 +44,7 @@ def create_token(
     """
     hours = request.hours
     if not 1 <= hours <= MAX_TOKEN_TTL_HOURS:
-        raise Refused([error("token_hours", where="hours", hours=hours, most=MAX_TOKEN_TTL_HOURS)])
+        raise Refused([error("token_hours", where="hours", hours=hours, maximum=MAX_TOKEN_TTL_HOURS)])
     expires_s = int(change_context.at_s) + hours * 3600
     token_text = encode_token(JoinToken(api_addresses(view), fingerprint, secret, expires_s))
     key = keys.TOKEN + secret_hash(secret)

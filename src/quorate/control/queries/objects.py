@@ -40,7 +40,7 @@ from quorate.core.membership.versions import software_of
 from quorate.core.network.blocked_heartbeats import possibly_down_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import cause_sentence, format_reason, node_name
-from quorate.model.base import replace
+from quorate.model.base import field_values, replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, to_property_values
 from quorate.model.problems import Problem, Refused
@@ -208,7 +208,7 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         properties=with_node_names(view, spec.properties),
         secrets=tuple(sorted(spec.secrets)),
         secrets_missing=tuple(sorted(name for name, secret in spec.secrets.items() if secret.missing)),
-        common={field: getattr(spec, field) for field in spec.__struct_fields__ if field not in named},
+        common={field: value for field, value in field_values(spec).items() if field not in named},
     )
 
 

@@ -155,7 +155,6 @@ def _groups(context: TypedReadContext, wanted: str) -> list[ObjectProperties]:
             "default_owner": assigned.record.owner if assigned is not None else -1,
             "failovers": seen.failovers,
             "status_information": list(seen.flags),
-            "group_type": 9999,
             "is_core": spec.is_core,
         }
         made.append(object_properties("group", spec.name, spec, _of_group(view, spec), shown))

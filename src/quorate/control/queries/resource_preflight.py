@@ -56,7 +56,7 @@ def build_preflight_request(
     properties = resolve_properties(manifest, parse_private_properties(manifest, given))
     up = view.authority.up()
     targets = tuple(view.nodes[node].record for node in sorted(owners) if node in up)
-    return PreflightRequest(type=manifest.name, name=request.name, properties=properties), targets
+    return PreflightRequest(type=manifest.name, name=request.name, stored_properties=properties), targets
 
 
 def merge_preflight_results(

@@ -33,8 +33,6 @@ def resource_properties(context: TypedReadContext, wanted: str) -> list[ObjectPr
             "depends_on": seen.depends_on,
             "possible_owners": list(seen.possible_owners),
             "core_resource": spec.group == CORE_GROUP_ID,
-            "registry_checkpoints": [point.path for point in spec.checkpoints],
-            "crypto_checkpoints": [point.path for point in spec.checkpoints if point.secret],
             "resource_specific_status": seen.detail,
             "status_information": sorted(seen.flags),
             "required_proof": resource_proof_level(view, spec),

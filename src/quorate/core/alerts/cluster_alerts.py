@@ -15,6 +15,7 @@ from quorate.core.view.reasons import node_name
 from quorate.model.base import MutableState, replace
 from quorate.model.monitoring.alerts import INCIDENT_ALERT_KIND, Alert, AlertDeliveryState, AlertReceiver, AlertSeverity
 from quorate.model.monitoring.incident import Incident
+from quorate.model.old_names import ALERT_KINDS
 from quorate.model.problems import Problem, Severity
 
 ALERT_DELAY_S: Final[dict[AlertSeverity, float]] = {"error": 5.0, "warning": 60.0}
@@ -176,7 +177,8 @@ def passes_filters(receiver: AlertReceiver, kind: str, severity: AlertSeverity) 
     A heartbeat monitor gets no alerts, because it would count them as heartbeats.
     """
     is_severe = severity == "error" or receiver.severity == "warning"
-    return is_severe and (not receiver.kinds or kind in receiver.kinds) and not receiver.alive_every_s
+    kinds = {ALERT_KINDS.get(one, one) for one in receiver.kinds}
+    return is_severe and (not kinds or ALERT_KINDS.get(kind, kind) in kinds) and not receiver.alive_every_s
 
 
 def covering_alerts(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:

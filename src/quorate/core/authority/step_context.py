@@ -17,7 +17,7 @@ from quorate.model.base import LocalValue, MutableState, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, PowerOffAttestation
 from quorate.model.records import CommitResult, Guard, KeyUnchanged, Put, StoreSnapshot, Write
 
-RecordWithLease = TypeVar("Timed", MemberRecord, JoinRequest)
+RecordWithLease = TypeVar("RecordWithLease", MemberRecord, JoinRequest)
 
 
 class ReadRequest(LocalValue):

@@ -241,7 +241,9 @@ def _suspension_sentence(view: ClusterView, group: GroupSpec) -> str:
             "it resumes when its node has a lease again; it is killed if another node takes it over, or after "
             f"{group.suspend_timeout_s} s (suspend_timeout_s)"
         )
-    why = suspend_obstacle(view, group.id) or "it has reached its suspend_timeout_s, or a part of it could not be frozen"
+    why = (
+        suspend_obstacle(view, group.id) or "it has reached its suspend_timeout_s, or a part of it could not be frozen"
+    )
     return f"the group was killed, and starts again when its node has a lease: {why}"
 
 

@@ -69,7 +69,7 @@ def _references(view: ClusterView, node: int, statuses: Sequence[str]) -> Iterat
         values = {name: value for name, value in spec.properties.items() if override_node(name) != str(node)}
         if (owners, values) != (spec.possible_owners, spec.properties):
             yield (
-                Put(key, encode(replace(spec, possible_owners=owners, properties=values))),
+                Put(key, encode(replace(spec, possible_owners=owners, stored_properties=values))),
                 (unchanged_guard(key, known),),
             )
     for key in statuses:

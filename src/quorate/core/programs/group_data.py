@@ -28,7 +28,7 @@ def validate_key_name(name: str) -> Problem | None:
     """Return an error if the name of a group's shared key or lock is invalid, otherwise None."""
     if len(name) <= MAX_KEY_NAME_LENGTH and _NAME.fullmatch(name):
         return None
-    return error("group_key_name", where="name", name=quote_name(name), most=MAX_KEY_NAME_LENGTH)
+    return error("group_key_name", where="name", name=quote_name(name), maximum=MAX_KEY_NAME_LENGTH)
 
 
 def apply_key_write(
@@ -51,7 +51,7 @@ def apply_key_write(
     stored = {other: entry for other, entry in data.keys.items() if other != name}
     if value is not None:
         if len(value) > MAX_VALUE_BYTES:
-            return error("group_key_too_large", where=name, key=name, size=len(value), most=MAX_VALUE_BYTES)
+            return error("group_key_too_large", where=name, key=name, size=len(value), maximum=MAX_VALUE_BYTES)
         stored[name] = StoredValue(value=value, version=version)
         size_bytes = sum(len(other) + len(entry.value) for other, entry in stored.items())
         if len(stored) > MAX_KEYS_PER_GROUP or size_bytes > MAX_GROUP_DATA_BYTES:
@@ -83,7 +83,7 @@ def apply_attribute_write(
     if value is not None:
         kept[key] = NodeAttribute(value=value, incarnation=incarnation)
         if len(kept) > MAX_NODE_ATTRIBUTES or max(len(key), len(value.encode())) > MAX_ATTRIBUTE_BYTES:
-            return error("node_attributes_full", where=key, most=MAX_NODE_ATTRIBUTES, size=MAX_ATTRIBUTE_BYTES)
+            return error("node_attributes_full", where=key, maximum=MAX_NODE_ATTRIBUTES, size=MAX_ATTRIBUTE_BYTES)
     return _written(replace(data, attributes=kept), request)
 
 

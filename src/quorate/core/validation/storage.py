@@ -25,7 +25,9 @@ def _lock_problems(measured: Measurements) -> list[Problem]:
                 )
             elif outcome == "other_folder":
                 found.append(
-                    error("validation_directory_not_shared", where=machine_location(machine), machine=machine, path=path)
+                    error(
+                        "validation_directory_not_shared", where=machine_location(machine), machine=machine, path=path
+                    )
                 )
     return found
 

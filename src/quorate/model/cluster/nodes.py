@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field
 from quorate.model.cluster.drills import ScheduledDrillKind
 from quorate.model.cluster.topology import NetworkRole
 from quorate.model.resources.maintenance import Maintenance
@@ -201,7 +201,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     drill_hour: int = 3
     drill_kind: ScheduledDrillKind = "drain"
     backup_interval_min: int = 0
-    backup_directory: str = ""
+    backup_directory: str = field(default="", name="backup_folder")
     backup_keep: int = 14
     checkpoint_limit_kib: int = 1024
     log_level: int = 3

@@ -99,7 +99,6 @@ GROUP_SCHEMA: Final = PropertySchema(
         read_only_property("default_owner", "DefaultOwner", "node that owned the group last"),
         read_only_property("failovers", "", "failovers because of failed resources that count for failover_threshold"),
         read_only_property("status_information", "StatusInformation", "additional information about the state"),
-        read_only_property("group_type", "GroupType", "always 9999: groups have no types"),
         read_only_property("is_core", "IsCore", "whether the group has the cluster's own address"),
     ),
 )

@@ -119,12 +119,6 @@ RESOURCE_SCHEMA: Final = PropertySchema(
             "resource classes on which the resource must depend",
         ),
         read_only_property(
-            "registry_checkpoints", "RegistryCheckpoints", "files that move with the resource from node to node"
-        ),
-        read_only_property(
-            "crypto_checkpoints", "CryptoCheckpoints", "secret files that move with the resource from node to node"
-        ),
-        read_only_property(
             "resource_specific_status", "ResourceSpecificStatus", "additional information from the resource type"
         ),
         read_only_property("status_information", "StatusInformation", "additional information about the state"),

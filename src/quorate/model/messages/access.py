@@ -22,7 +22,7 @@ PROBLEMS: Final[Messages] = {
         status=403,
     ),
     "password_short": Message(
-        "the password has fewer than {least} characters",
+        "the password has fewer than {minimum} characters",
         cause="Short passwords can be guessed.",
         remedy="choose a longer password, for example several words",
     ),
@@ -33,7 +33,7 @@ PROBLEMS: Final[Messages] = {
         remedy="add --role viewer, --role operator or --role administrator",
     ),
     "too_many_certificates": Message(
-        "{name} has {most} valid certificates already",
+        "{name} has {maximum} valid certificates already",
         cause="The number is limited, so that one transaction can always revoke all certificates of a person.",
         remedy="choose another name, or revoke the current certificates: quorate user revoke {name}",
     ),
@@ -67,13 +67,13 @@ PROBLEMS: Final[Messages] = {
         status=429,
     ),
     "too_many_links": Message(
-        "{caller} has created {most} links for the console within a minute",
+        "{caller} has created {maximum} links for the console within a minute",
         cause="Each link is a write in the cluster database, so the number is limited.",
         remedy="try again in a minute",
         status=429,
     ),
     "too_many_requests": Message(
-        "{caller} already has {most} open requests on this node",
+        "{caller} already has {maximum} open requests on this node",
         cause="The number is limited, so that one caller cannot keep the node from responding to others.",
         remedy="wait for the responses, or stop programs that follow events, and try again",
         status=429,
@@ -114,7 +114,7 @@ PROBLEMS: Final[Messages] = {
     "name_form": Message(
         "{name} is not a valid name",
         cause="Names appear in commands, paths and addresses. Names of nodes and sites must also be valid host names.",
-        remedy="give a name of 1 to {most} {allowed}; begin and end with a letter or digit",
+        remedy="give a name of 1 to {maximum} {allowed}; begin and end with a letter or digit",
     ),
     "name_ambiguous": Message(
         "several groups have a resource {name}",
@@ -141,7 +141,7 @@ PROBLEMS: Final[Messages] = {
         status=404,
     ),
     "not_allowed": Message(
-        "this request needs the role {role}, but {caller} has the role {present}",
+        "this request needs the role {role}, but {caller} has the role {current}",
         cause="A viewer can only read, an operator can also manage groups and nodes, and an administrator can "
         "do everything.",
         remedy="ask an administrator to do this, or to give you the role {role}. Root on a node may do everything",
@@ -241,7 +241,7 @@ PROBLEMS: Final[Messages] = {
     "token_hours": Message(
         "a token cannot be valid for {hours} hours",
         cause="Everybody who knows a token can add a machine to the cluster, so the lifetime of a token is limited.",
-        remedy="choose a lifetime of 1 to {most} hours",
+        remedy="choose a lifetime of 1 to {maximum} hours",
     ),
     "token_of_previous_witness": Message(
         "this token was used, and the keys of the cluster have been replaced since then",

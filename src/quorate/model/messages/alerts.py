@@ -50,7 +50,7 @@ PROBLEMS: Final[Messages] = {
     "alive_interval": Message(
         "a monitor cannot get a heartbeat every {given} s",
         cause="Each heartbeat needs a write to the cluster database, and a rare one reveals an outage too late.",
-        remedy="choose between {least} s and {most} s, such as --alive-every 1min",
+        remedy="choose between {minimum} s and {maximum} s, such as --alive-every 1min",
     ),
     "alive_needs_webhook": Message(
         "only a webhook can get heartbeats",

@@ -14,7 +14,7 @@ PROBLEMS: Final[Messages] = {
         remedy="use another backup; nothing was changed",
     ),
     "backup_file_too_large": Message(
-        "{file} is larger than {most} bytes",
+        "{file} is larger than {maximum} bytes",
         cause="No backup is larger than this limit, so the file is something else.",
         remedy="give the path of a complete backup",
     ),
@@ -36,7 +36,7 @@ PROBLEMS: Final[Messages] = {
         remedy="use another backup",
     ),
     "backup_newer": Message(
-        "the backup has functional level {level}, but this cluster has level {present}",
+        "the backup has functional level {level}, but this cluster has level {current}",
         cause="The backup comes from a newer release and can contain settings that this cluster does not know.",
         remedy="upgrade this cluster first: quorate cluster upgrade-level",
     ),
@@ -61,7 +61,7 @@ PROBLEMS: Final[Messages] = {
         remedy="write the backup to a directory or to a file",
     ),
     "backup_too_large": Message(
-        "the backup has {objects} objects, but at most {most} can be restored",
+        "the backup has {objects} objects, but at most {maximum} can be restored",
         cause="The limit protects the cluster from archives that somebody crafted to overload it.",
         remedy="use another backup",
     ),
@@ -187,9 +187,9 @@ PROBLEMS: Final[Messages] = {
         remedy="connect two nodes to this network. The cluster then finds the network automatically",
     ),
     "network_role_kept": Message(
-        "network {network} keeps its role {role}. Its role in the backup is {former}",
+        "network {network} keeps its role {role}. Its role in the backup is {previous}",
         cause="The role decides which networks carry heartbeats, so a restore never changes it.",
-        remedy="to use the role of the backup: quorate network set {network!q} --role {former}",
+        remedy="to use the role of the backup: quorate network set {network!q} --role {previous}",
     ),
     "no_object_given": Message(
         "no object was given",

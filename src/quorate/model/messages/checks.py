@@ -28,12 +28,12 @@ PROBLEMS: Final[Messages] = {
         remedy="use a hyphen instead of the space",
     ),
     "check_number_range": Message(
-        "{setting} of a check must be from {least} to {most}",
+        "{setting} of a check must be from {minimum} to {maximum}",
         cause="Every node repeats the check, and groups wait for its result.",
         remedy="give a number in this range",
     ),
     "check_target_count": Message(
-        "a check needs from 1 to {most} targets",
+        "a check needs from 1 to {maximum} targets",
         cause="Every node tries all targets at the same time. One target that succeeds is enough.",
         remedy="give such a number of targets, for example ping://192.0.2.1",
     ),
@@ -45,7 +45,7 @@ PROBLEMS: Final[Messages] = {
         "command:/PATH",
     ),
     "check_text_form": Message(
-        "{setting} of a check must be one line of at most {most} characters",
+        "{setting} of a check must be one line of at most {maximum} characters",
         cause="Every node keeps the settings of all checks in its memory.",
         remedy="give a shorter text, without control characters",
     ),
@@ -55,7 +55,7 @@ PROBLEMS: Final[Messages] = {
         remedy="first move the group, stop it, or change its needs_labels: quorate group move {group!q} --wait",
     ),
     "too_many_checks": Message(
-        "the cluster already has {most} checks",
+        "the cluster already has {maximum} checks",
         cause="Every node runs every check.",
         remedy="delete a check, or let one command test several things",
     ),

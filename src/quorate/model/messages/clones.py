@@ -49,7 +49,7 @@ PROBLEMS: Final[Messages] = {
         status=409,
     ),
     "clones_need_each_other": Message(
-        "groups would need instances of each other in a circle: {circle:NAMES}",
+        "groups would need instances of each other in a circle: {cycle:NAMES}",
         remedy="remove one of these names from needs_instance_of",
         cause="An instance starts after the instances that it needs, so none of these could start.",
         status=409,

@@ -18,7 +18,7 @@ PROBLEMS: Final[Messages] = {
     "certificate_days": Message(
         "a certificate cannot be valid for {days} days",
         cause="Everybody who has the private key can use the certificate until it expires, so its lifetime is limited.",
-        remedy="choose a validity of 1 to {most} days",
+        remedy="choose a validity of 1 to {maximum} days",
     ),
     "certificate_not_renewable": Message(
         "this certificate was issued for {validity} and cannot be renewed",
@@ -120,7 +120,7 @@ PROBLEMS: Final[Messages] = {
     "fence_out_of_range": Message(
         "{setting} is {value}, which is out of range",
         cause="A setting of a fence device is too small or too large.",
-        remedy="give a value from {least} to {most}",
+        remedy="give a value from {minimum} to {maximum}",
     ),
     "fence_parameter_form": Message(
         "{parameter} is not a valid parameter name",
@@ -184,14 +184,14 @@ PROBLEMS: Final[Messages] = {
         remedy="if the groups must not be interrupted, first start another node",
     ),
     "heartbeat_delay_small": Message(
-        "{property} must be 0 or at least {least}, not {value}",
+        "{property} must be 0 or at least {minimum}, not {value}",
         cause="More frequent heartbeats would not detect failures faster.",
-        remedy="give at least {least} ms, or 0 for the default",
+        remedy="give at least {minimum} ms, or 0 for the default",
     ),
     "heartbeat_threshold_small": Message(
-        "{property} must be 0 or at least {least}, not {value}",
+        "{property} must be 0 or at least {minimum}, not {value}",
         cause="If fewer lost heartbeats were enough, short disturbances would look like failures.",
-        remedy="give at least {least} heartbeats, or 0 for the default",
+        remedy="give at least {minimum} heartbeats, or 0 for the default",
     ),
     "key_in_use": Message(
         "another certificate already uses this key",
@@ -336,10 +336,10 @@ PROBLEMS: Final[Messages] = {
         "a lease of {value} ms is too short for profile {profile}",
         cause="The lease must outlast several elections of the cluster database. Otherwise healthy resources would "
         "stop.",
-        remedy="set lease_ms to at least {least_ms}, or to 0 for the lease of the profile",
+        remedy="set lease_ms to at least {min_ms}, or to 0 for the lease of the profile",
     ),
     "takeover_changes": Message(
-        "the takeover of a lost node's groups then takes up to {new} s instead of {former} s",
+        "the takeover of a lost node's groups then takes up to {new} s instead of {previous} s",
         cause="Other nodes wait until the lease of a lost node expires. The change stops and moves no group.",
         remedy="see the timings in force: quorate status",
     ),
@@ -347,7 +347,7 @@ PROBLEMS: Final[Messages] = {
         "profile {profile} does not allow a heartbeat every {heartbeat_ms} ms and a suspicion after {suspicion_ms} ms",
         cause="A lost node must be suspected before leases expire. Otherwise a short network failure would stop "
         "healthy resources.",
-        remedy="profile {profile} needs a delay of at most {most_ms} ms, and delay x threshold below {lease_ms} "
+        remedy="profile {profile} needs a delay of at most {max_ms} ms, and delay x threshold below {lease_ms} "
         "ms (the lease); these limits apply within a subnet, across subnets and between sites",
     ),
     "user_certificate_expired": Message(

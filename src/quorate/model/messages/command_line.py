@@ -15,7 +15,7 @@ PROBLEMS: Final[Messages] = {
     "amount_range": Message(
         "{option}: {value} is too small or too large",
         cause="The option has a lower and an upper limit.",
-        remedy="choose a value between {least} and {most}",
+        remedy="choose a value between {minimum} and {maximum}",
     ),
     "amount_too_fine": Message(
         "{option}: {value} is not a multiple of 1 {unit}",
@@ -96,7 +96,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "name_deprecated": Message(
         "`{old}` is deprecated",
-        cause="The command or option was renamed in version 2.0. The old name still has the same effect.",
+        cause="The command, option or property was renamed in version 2.0. The old name still has the same effect.",
         remedy="use `{new}` instead",
     ),
     "name_given_twice": Message(

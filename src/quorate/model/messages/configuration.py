@@ -39,12 +39,12 @@ PROBLEMS: Final[Messages] = {
         remedy="correct this line or the line before it",
     ),
     "file_too_deep": Message(
-        "the file has more than {most} levels",
+        "the file has more than {maximum} levels",
         cause="No configuration needs so many levels.",
         remedy="check the spaces at the beginning of the lines above",
     ),
     "file_too_many_values": Message(
-        "the file has more than {most} values",
+        "the file has more than {maximum} values",
         cause="The number is limited, because a node needs memory for each value.",
         remedy="leave out the properties that have their default",
     ),
@@ -55,9 +55,9 @@ PROBLEMS: Final[Messages] = {
         remedy="correct the value; `quorate config export` shows the form of every section",
     ),
     "managed_by_other": Message(
-        "{kind} {name} belongs to the configuration file with the mark {mark}",
+        "{kind} {name} belongs to the configuration file with the mark {label}",
         cause="Each object can be in one configuration file only. Otherwise the files would undo each other's changes.",
-        remedy="if this is the file with the mark {mark}, begin it with the line managed_by: {mark}. Otherwise delete "
+        remedy="if this is the file with the mark {label}, begin it with the line managed_by: {label}. Otherwise delete "
         "the object from one of the files; to give it to this file, set its managed_by to an empty text first",
     ),
     "resource_type_differs": Message(

@@ -17,7 +17,7 @@ EVENTS: Final[Messages] = {
         "cluster {name} was changed: {fields:PROPERTIES}",
         cause=MANUAL_CHANGE_REMEDY,
     ),
-    "cluster_renamed": Message("cluster {former} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
+    "cluster_renamed": Message("cluster {previous} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
     "coordinator_changed": Message(
         "{name!n} is the coordinator now (epoch {epoch:NUMBER})",
         cause="The previous coordinator failed, was stopped, or gave its role to this node.",
@@ -64,7 +64,7 @@ EVENTS: Final[Messages] = {
         "group {name} moves from {owner!n} to {to!n}: {cause}",
         cause="The group first stops on its current owner, and is then assigned to the other node.",
     ),
-    "group_renamed": Message("group {former} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
+    "group_renamed": Message("group {previous} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
     "incident": Message(
         "{summary}",
         cause="A node or a resource failed, and the failover of all affected groups has ended. SUMMARY says "
@@ -99,7 +99,7 @@ EVENTS: Final[Messages] = {
         "network {name} was changed", cause="The properties or subnets of the network changed."
     ),
     "network_property.name": Message(
-        "network {former} was renamed to {name}",
+        "network {previous} was renamed to {name}",
         cause="Somebody renamed the network.",
     ),
     "network_state.down": Message(
@@ -147,7 +147,7 @@ EVENTS: Final[Messages] = {
         cause="The cluster does not admit the node until the quarantine is over, unless the quorum needs the "
         "node (`quarantine_threshold`, `quarantine_duration_s`).",
     ),
-    "node_renamed": Message("{former!n} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
+    "node_renamed": Message("{previous!n} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
     "node_resumed": Message("{name!n} takes groups again", cause="Somebody ended the pause or drain of the node."),
     "node_stopping": Message(
         "{name!n} is stopping",
@@ -195,7 +195,7 @@ EVENTS: Final[Messages] = {
         "resource {name} was moved to group {group}",
         cause=MANUAL_CHANGE_REMEDY,
     ),
-    "resource_renamed": Message("resource {former} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
+    "resource_renamed": Message("resource {previous} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
     "resource_state": Message(
         "resource {name} is {state} on {owner!n}{detail:[: DETAIL]}",
         cause="The owner reported a new state of the resource.",
@@ -214,7 +214,7 @@ EVENTS: Final[Messages] = {
     ),
     "set_created": Message("group set {name} was created", cause=MANUAL_CHANGE_REMEDY),
     "set_deleted": Message("group set {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
-    "set_renamed": Message("group set {former} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
+    "set_renamed": Message("group set {previous} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
 }
 """The events that `quorate events` shows."""
 

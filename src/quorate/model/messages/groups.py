@@ -89,7 +89,7 @@ PROBLEMS: Final[Messages] = {
     "maintenance_duration": Message(
         "maintenance cannot last {seconds} s",
         cause="The number of seconds is negative, or more than a year.",
-        remedy="give 0 to {most} seconds; with 0, the maintenance lasts until somebody ends it",
+        remedy="give 0 to {maximum} seconds; with 0, the maintenance lasts until somebody ends it",
     ),
     "maintenance_without_reason": Message(
         "maintenance needs a reason",

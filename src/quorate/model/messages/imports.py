@@ -205,7 +205,7 @@ PROBLEMS: Final[Messages] = {
         "file system {name} will be mounted with {added}",
         cause="Pacemaker allows setuid programs and device files on a file system. Quorate does not, because such a "
         "file can make any user root. Databases, shares and disk images need neither.",
-        remedy="if the file system holds a whole system, such as images of containers, add {former} to its options",
+        remedy="if the file system holds a whole system, such as images of containers, add {previous} to its options",
     ),
     "import_no_instances": Message(
         "the file has no vrrp_instance",

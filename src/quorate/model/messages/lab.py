@@ -107,7 +107,7 @@ PROBLEMS: Final[Messages] = {
         remedy="see the state of the nodes: quorate lab status",
     ),
     "lab_size": Message(
-        "a lab can have 1 to {most} nodes, not {nodes}",
+        "a lab can have 1 to {maximum} nodes, not {nodes}",
         cause="The networks of a lab have addresses for this number of nodes.",
         remedy="choose another number: --nodes N",
     ),

@@ -373,7 +373,7 @@ PROBLEMS: Final[Messages] = {
         status=409,
     ),
     "too_many_nodes": Message(
-        "a cluster can have at most {most} nodes",
+        "a cluster can have at most {maximum} nodes",
         cause="Each node sends heartbeats to every other node, so the load grows with the number of nodes.",
         remedy="evict a node first: quorate node evict NODE",
     ),

@@ -21,10 +21,10 @@ PROBLEMS: Final[Messages] = {
     "group_key_name": Message(
         "{name} is not a valid name of a key or lock",
         cause="A name consists of letters, digits and the characters . _ - and can have parts that are separated by /.",
-        remedy="choose a name with at most {most} characters, such as jobs/last",
+        remedy="choose a name with at most {maximum} characters, such as jobs/last",
     ),
     "group_key_too_large": Message(
-        "the value of key {key} has {size} bytes, but a value can have at most {most} bytes",
+        "the value of key {key} has {size} bytes, but a value can have at most {maximum} bytes",
         cause="The keys of programs are stored in the cluster database, which must stay small.",
         remedy="store large data in a file, and let a checkpoint take it to the next node",
     ),
@@ -55,7 +55,7 @@ PROBLEMS: Final[Messages] = {
         remedy="repeat the request later",
     ),
     "locks_too_many": Message(
-        "a resource can have at most {most} locks",
+        "a resource can have at most {maximum} locks",
         cause="The daemon keeps all locks in memory.",
         remedy="release locks that are not needed any more",
     ),
@@ -70,7 +70,7 @@ PROBLEMS: Final[Messages] = {
         remedy="set the attribute first",
     ),
     "node_attributes_full": Message(
-        "the OCF agents of a group can have at most {most} node attributes with {size} bytes each",
+        "the OCF agents of a group can have at most {maximum} node attributes with {size} bytes each",
         cause="Node attributes are stored in the cluster database, which must stay small.",
         remedy="delete attributes that are not needed any more",
     ),

@@ -87,7 +87,7 @@ PROBLEMS: Final[Messages] = {
         "{prefix} is not a valid prefix of object names",
         cause="The part after the bucket or container is the beginning of the names of all objects. Quorate does not "
         "encode special characters in it.",
-        remedy="use at most {most} letters, digits, dots, hyphens and _, with / between the words",
+        remedy="use at most {maximum} letters, digits, dots, hyphens and _, with / between the words",
     ),
     "light_address_region": Message(
         "{region} is not a valid region",
@@ -182,7 +182,7 @@ PROBLEMS: Final[Messages] = {
         remedy="list all properties: quorate config show {kind}",
     ),
     "property_too_long": Message(
-        "the value of property {property} has more than {most} characters",
+        "the value of property {property} has more than {maximum} characters",
         cause="The length of paths, commands and other values with a fixed form is limited. The entries of a list "
         "count together.",
         remedy="shorten the value; put a long script into a file",

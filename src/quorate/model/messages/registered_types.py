@@ -8,7 +8,7 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "too_many_types": Message(
-        "a cluster can have at most {most} registered resource types",
+        "a cluster can have at most {maximum} registered resource types",
         cause="Every node keeps the code of all registered types in its memory.",
         remedy="remove a type that you do not need: quorate resource type unregister TYPE",
         status=409,
@@ -29,7 +29,7 @@ PROBLEMS: Final[Messages] = {
         remedy="check the file on this machine: quorate resource type check FILE",
     ),
     "type_code_too_large": Message(
-        "the code of the resource type is larger than {most} KiB",
+        "the code of the resource type is larger than {maximum} KiB",
         cause="The cluster database and its history store the code of a registered type.",
         remedy="install the type on every node as a Python package; see docs/howto/write-a-resource-type.md",
     ),

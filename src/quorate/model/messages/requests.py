@@ -25,12 +25,12 @@ PROBLEMS: Final[Messages] = {
         remedy="send the fields as a JSON object",
     ),
     "url_too_long": Message(
-        "the path and the query of the request are longer than {most} bytes",
+        "the path and the query of the request are longer than {maximum} bytes",
         cause="No name and no parameter of the API is so long.",
         remedy="check the names and parameters in the request",
     ),
     "too_many_values": Message(
-        "the body of the request has more than {most} values",
+        "the body of the request has more than {maximum} values",
         cause="The number is limited, so that no request can keep the daemon busy.",
         remedy="send several requests, or put the changes into a file for `quorate apply`",
     ),
@@ -59,7 +59,7 @@ PROBLEMS: Final[Messages] = {
         status=503,
     ),
     "body_too_large": Message(
-        "the body of the request is larger than {most} bytes",
+        "the body of the request is larger than {maximum} bytes",
         cause="The size limit protects the memory of the daemon. Each route of the API has its own limit.",
         remedy="send less data in one request",
         status=413,
@@ -192,7 +192,7 @@ PROBLEMS: Final[Messages] = {
     "limit_invalid": Message(
         "limit={limit} is not valid",
         cause="The limit is the largest number of objects in the response.",
-        remedy="set limit to a whole number from 1 to {most}",
+        remedy="set limit to a whole number from 1 to {maximum}",
     ),
     "month_form": Message(
         "{month} is not a month",
@@ -299,12 +299,12 @@ PROBLEMS: Final[Messages] = {
         remedy="restore this context from a copy, or delete it",
     ),
     "reason_too_long": Message(
-        "the reason has {length} characters, but at most {most} are allowed",
+        "the reason has {length} characters, but at most {maximum} are allowed",
         cause="The cluster database keeps the reason of each change in the history.",
         remedy="give a shorter reason",
     ),
     "change_count": Message(
-        "one request can make 1 to {most} changes, but {given} were given",
+        "one request can make 1 to {maximum} changes, but {given} were given",
         cause="All changes of a request are one transaction of the cluster database, and its size is limited.",
         remedy="use several requests",
     ),
@@ -386,7 +386,7 @@ PROBLEMS: Final[Messages] = {
     "text_width": Message(
         "{width} is not the width of a terminal",
         cause="The width is the number of columns for which the daemon formats text.",
-        remedy="use a number from 1 to {most}, or omit the width",
+        remedy="use a number from 1 to {maximum}, or omit the width",
         status=406,
     ),
     "token_must_wait": Message(

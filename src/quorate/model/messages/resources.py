@@ -62,7 +62,7 @@ PROBLEMS: Final[Messages] = {
         remedy="the checkpoints of the resource are: {checkpoints}",
     ),
     "checkpoints_too_many": Message(
-        "a resource can have at most {most} checkpoints",
+        "a resource can have at most {maximum} checkpoints",
         cause="All checkpoints are stored in the cluster database, which must stay small.",
         remedy="add a whole directory instead of its single files",
     ),

@@ -201,7 +201,7 @@ PROBLEMS: Final[Messages] = {
         "setting {setting} = {value} is out of range",
         cause="The node does not start with a wrong setting in node.toml, because it would have to use a value "
         "that nobody chose.",
-        remedy="use a number from {least} to {most}",
+        remedy="use a number from {minimum} to {maximum}",
     ),
     "settings_not_toml": Message(
         "{file} is not valid TOML: {problem}",

@@ -205,7 +205,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "heartbeats_blocked_one_way": Message(
         "{node!n} reaches the cluster database, but does not receive the heartbeats of {senders}. The heartbeats of "
-        "{node!n} reach {hearers}",
+        "{node!n} reach {receivers}",
         cause=f"The heartbeats are blocked in one direction only, usually by a firewall. {_HEARTBEATS_VITAL}",
         remedy="open UDP port {port} on {node!n}, and in every firewall on the way to it",
     ),
@@ -215,7 +215,7 @@ PROBLEMS: Final[Messages] = {
         remedy="see all incidents: quorate incident list",
     ),
     "note_length": Message(
-        "a note has 1 to {most} characters, but this one has {length}",
+        "a note has 1 to {maximum} characters, but this one has {length}",
         cause="The notes about an incident are stored in the cluster database.",
         remedy="write a shorter note, or several notes",
     ),
@@ -227,7 +227,7 @@ PROBLEMS: Final[Messages] = {
         "too",
     ),
     "too_many_notes": Message(
-        "incident {incident} has {most} notes already",
+        "incident {incident} has {maximum} notes already",
         cause="The notes about an incident are stored in the cluster database, and the size of a record is limited.",
         remedy="write down elsewhere what you found",
     ),

@@ -125,7 +125,7 @@ def _split_url(
     prefix = prefix.rstrip("/")
     if prefix and (len(prefix) > _MAX_PREFIX_LENGTH or not all(map(_SEGMENT.fullmatch, prefix.split("/")))):
         problems.append(
-            error("light_address_prefix", where="witness", prefix=quote_name(prefix), most=_MAX_PREFIX_LENGTH)
+            error("light_address_prefix", where="witness", prefix=quote_name(prefix), maximum=_MAX_PREFIX_LENGTH)
         )
     options: dict[str, str] = {}
     for option in query.split("&") if query else ():

@@ -51,7 +51,7 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     target: RestoreTarget = RestoreTarget()
     """For `restore`, which creates a new directory and changes no other. `plan` only validates it, and names its
     backup."""
-    directory: str = field(default='', name="folder")
+    directory: str = field(default="", name="folder")
     """For `inspect`, which checks whether the data in this directory can be adopted. Empty: the data directory."""
     will_adopt: bool = False
     """For `plan`, `restore` and `inspect`: also check that the new directory can replace the data directory."""

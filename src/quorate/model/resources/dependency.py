@@ -33,7 +33,7 @@ def parse_dependency(text: str) -> tuple[DependencyExpression, tuple[Problem, ..
     """
     if len(text) > MAX_PARSED_VALUE_LENGTH:
         return (), (
-            error("property_too_long", where="depends_on", property="depends_on", most=MAX_PARSED_VALUE_LENGTH),
+            error("property_too_long", where="depends_on", property="depends_on", maximum=MAX_PARSED_VALUE_LENGTH),
         )
     reader = _Parser(text)
     if not reader.tokens:

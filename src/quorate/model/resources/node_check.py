@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Final
 
-from quorate.model.base import Value
+from quorate.model.base import Value, field, set_frozen_field
+from quorate.model.old_names import with_current_names, with_stored_names
 from quorate.model.resources.properties import PropertyValue
 
 PATH_SAFE_CHECK_CODE: Final = "path_safe"
@@ -55,7 +57,15 @@ class PreflightRequest(Value, frozen=True, kw_only=True):
     name: str = ""
     node: str = ""
     """The name of the responding node, which fills it in."""
-    properties: dict[str, PropertyValue] = {}
+    stored_properties: Mapping[str, PropertyValue] = field(default_factory=dict, name="properties")
     """All properties with their defaults, except secret ones."""
     is_patient: bool = False
     """True if a change depends on the result, so that a busy node may take `LONG_PREFLIGHT_TIMEOUT_S`."""
+
+    def __post_init__(self) -> None:
+        set_frozen_field(self, "stored_properties", with_stored_names(self.type, self.stored_properties))
+
+    @property
+    def properties(self) -> Mapping[str, PropertyValue]:
+        """Return the private properties under their current names."""
+        return with_current_names(self.type, self.stored_properties)

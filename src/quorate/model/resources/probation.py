@@ -35,9 +35,13 @@ def settings_digest(spec: ResourceSpec) -> str:
     If there are per-node overrides, a second digest that includes them follows after a colon.
     """
     secrets = tuple(sorted((name, secret.set_by) for name, secret in spec.secrets.items()))
-    general = without_overrides(spec.properties)
+    general = without_overrides(spec.stored_properties)
     digest = _digest(encode(_DigestInput(type=spec.type, properties=tuple(sorted(general.items())), secrets=secrets)))
-    return digest if general == spec.properties else f"{digest}:{_digest(encode(sorted(spec.properties.items())))}"
+    return (
+        digest
+        if general == spec.stored_properties
+        else f"{digest}:{_digest(encode(sorted(spec.stored_properties.items())))}"
+    )
 
 
 def has_passed_probation(digest: str, proven: Iterable[str]) -> bool:

@@ -262,7 +262,7 @@ def _form_problems(definition: PropertyDefinition, value: PropertyValue, place: 
     if form is PropertyForm.ANY or value in ("", []):
         return []
     if form is not PropertyForm.ENVIRONMENT and sum(map(len, texts)) + len(texts) - 1 > MAX_PARSED_VALUE_LENGTH:
-        return [error("property_too_long", where=place, property=name, most=MAX_PARSED_VALUE_LENGTH)]
+        return [error("property_too_long", where=place, property=name, maximum=MAX_PARSED_VALUE_LENGTH)]
     wrong = [text for text in texts if not _has_form(form, text)]
     if wrong:
         return [error("property_form", where=place, property=name, value=quote_name(wrong[0]), form=_FORM_WORDS[form])]

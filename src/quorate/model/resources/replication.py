@@ -67,7 +67,7 @@ class DataAdoption(Value, frozen=True, kw_only=True):
     """An administrator's decision that one node's data replaces that of all other replicas, as after a restore."""
 
     node: int
-    directory: str = field(default='', name="folder")
+    directory: str = field(default="", name="folder")
     """The directory that contains the data. Empty if it is already in the replica's location."""
 
 

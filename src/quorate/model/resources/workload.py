@@ -6,11 +6,12 @@ met, each a tuple of alternative resource IDs (behaviours 03 §3.2).
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final, Literal
 
 from quorate.model.backup.checkpoint import Checkpoint
-from quorate.model.base import Value, field
+from quorate.model.base import Value, field, set_frozen_field
+from quorate.model.old_names import with_current_names, with_stored_names
 from quorate.model.resources.health_check import HealthCheckResult
 from quorate.model.resources.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.resources.proofs import ProofLevel
@@ -54,7 +55,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     description: str = ""
     managed_by: str = ""
     """The label of the configuration file that manages this object (decision 0191), or empty."""
-    properties: dict[str, PropertyValue] = {}
+    stored_properties: Mapping[str, PropertyValue] = field(default_factory=dict, name="properties")
     secrets: dict[str, Secret] = {}
     """The encrypted secret properties. They are never in `properties`."""
     depends_on: tuple[tuple[str, ...], ...] = ()
@@ -111,6 +112,14 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     tries_values: bool = False
     """True if the nodes validate new properties before they are stored."""
 
+    def __post_init__(self) -> None:
+        set_frozen_field(self, "stored_properties", with_stored_names(self.type, self.stored_properties))
+
+    @property
+    def properties(self) -> Mapping[str, PropertyValue]:
+        """Return the private properties under their current names."""
+        return with_current_names(self.type, self.stored_properties)
+
 
 class FailResourceRequest(Value, frozen=True, kw_only=True):
     """A request to treat a resource as failed, or to restart it. It expires when the group is reassigned."""
@@ -150,7 +159,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     failback_stable_s: int = 0
     priority: int = 2000
     required_proof: ProofLevel = "lease"
-    suspend_timeout_s: int = 60
+    suspend_timeout_s: int = field(default=60, name="suspend_limit_s")
     anti_affinity_class_names: tuple[str, ...] = ()
     anti_affinity_enforced: bool = False
     affinity_class_names: tuple[str, ...] = ()
@@ -162,7 +171,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     """The name of a group with replicas, from which the clients of this group read. Empty: none."""
     instances: int = field(default=1, name="copies")
     """The number of instances: on how many nodes the group runs concurrently (`model.resources.clones`)."""
-    needs_instance_of: tuple[str, ...] = ()
+    needs_instance_of: tuple[str, ...] = field(default=(), name="needs_copy_of")
     """Names of the cloned groups that must have a working instance on the owner."""
     needs_checks: tuple[str, ...] = ()
     """The names of the checks that the owner should pass. They move the group, and never stop it."""

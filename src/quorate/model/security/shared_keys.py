@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.model.base import Value, replace, field
+from quorate.model.base import Value, field, replace
 
 _CERTIFICATE_END: Final = "-----END CERTIFICATE-----\n"
 KeyRotationStep = Literal["accept", "send", "refuse", "done"]

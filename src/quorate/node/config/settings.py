@@ -135,8 +135,8 @@ def check(raw: dict[str, object], where: str) -> Settings:
                     where=f"{where}: {key}",
                     setting=key,
                     value=number,
-                    least=minimum,
-                    most=maximum,
+                    minimum=minimum,
+                    maximum=maximum,
                 )
             )
     if good.get("log_level", "") not in {"", "debug", "info", "warning", "error"}:

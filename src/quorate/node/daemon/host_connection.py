@@ -291,7 +291,7 @@ class HostConnection:
 
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:
         if unknown := newer_properties(spec.type, spec.properties, self._release):  # it would refuse all changes
-            spec = replace(spec, properties={name: one for name, one in spec.properties.items() if name not in unknown})
+            spec = replace(spec, stored_properties={name: one for name, one in spec.properties.items() if name not in unknown})
             self._on_log(spec.id, "warning", f"{', '.join(unknown)} has no effect before `quorate node restart`")
         wanted = build_open_message(spec, self._find_related_names(spec), maintained=maintained)
         if self._writer is not None and self._opened.get(spec.id) != wanted:
@@ -337,7 +337,7 @@ def build_open_message(
         resource_id=spec.id,
         type_name=spec.type,
         name=spec.name,
-        properties=effective_values(spec.properties, str(related_names.node_number)),
+        stored_properties=effective_values(spec.properties, str(related_names.node_number)),
         looks_alive_poll_interval_ms=spec.looks_alive_poll_interval_ms,
         is_alive_poll_interval_ms=spec.is_alive_poll_interval_ms,
         pending_timeout_ms=spec.pending_timeout_ms,

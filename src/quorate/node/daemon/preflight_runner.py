@@ -35,6 +35,6 @@ class PreflightRunner:
         )
         try:
             async with asyncio.timeout(timeout_s), self._slots:
-                return decode((await program.run()).output, PreflightResult, "answer")
+                return decode((await program.run()).output, PreflightResult, "response")
         except (TimeoutError, OSError, CorruptData):
             return None

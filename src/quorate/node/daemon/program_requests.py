@@ -118,7 +118,7 @@ class ProgramRequestHandler:
         if problem := validate_key_name(name):
             return error_response(400, problem)
         if self._locks.is_full(host, resource, name):
-            return error_response(507, error("locks_too_many", most=MAX_LOCKS_PER_RESOURCE))
+            return error_response(507, error("locks_too_many", maximum=MAX_LOCKS_PER_RESOURCE))
         view = self._context.view
         holder = self._locks.acquire(host, resource, name, view.resources_of[view.resources[resource].record.group])
         if holder == resource:

@@ -205,7 +205,7 @@ class UnmanagedServerTask:
         is_ours = not spec.possible_owners or context.node in spec.possible_owners
         return WatchedServer(
             name=view.resource_name(spec),
-            key=ServerKey.of(spec.type, spec.id, _DEFAULTS.get(spec.type, {}) | spec.properties),
+            key=ServerKey.of(spec.type, spec.id, _DEFAULTS.get(spec.type, {}) | dict(spec.properties)),
             is_wanted=is_wanted,
             may_stop=is_wanted and not is_in_maintenance(view, spec, context.node, context.wall_time_s()),
             data=known.record.data.partition("#")[0] if is_ours and known and not known.record.adoption else "",

@@ -42,7 +42,7 @@ class ValidationSession:
                 line = await self._reader.readline()
                 if not line:
                     raise MachineUnreachable(await self._last_error())
-                return decode(line, kind, "answer")
+                return decode(line, kind, "response")
         except TimeoutError:
             raise MachineUnreachable(f"no response within {RESPONSE_TIMEOUT_S:.0f} s") from None
         except (CorruptData, ValueError) as problem:

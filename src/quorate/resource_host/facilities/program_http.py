@@ -51,7 +51,7 @@ async def serve_request(
         _send(http, writer, error_response(413, error("program_request_too_large", limit=MAX_BODY_BYTES)))
         return
     # A program that waits for a response may disconnect. Without this check, its connection would stay open.
-    handling = start_task(handler(request), "answer", raises=Exception)
+    handling = start_task(handler(request), "response", raises=Exception)
     closing = start_task(_wait_for_hangup(writer), "end of the connection", raises=OSError)
     try:
         await asyncio.wait({handling, closing}, return_when=asyncio.FIRST_COMPLETED)

@@ -67,7 +67,7 @@ class StartMarkerStore:
         properties = {name: value for name, value in marker.spec.properties.items() if name not in live_properties}
         properties |= {name: value for name, value in spec.properties.items() if name in live_properties}
         may_use_disk = marker.spec.may_use_disk or spec.may_use_disk
-        started = replace(marker.spec, properties=properties, secrets={**old, **same}, may_use_disk=may_use_disk)
+        started = replace(marker.spec, stored_properties=properties, secrets={**old, **same}, may_use_disk=may_use_disk)
         _write(self._volatile_path(spec.resource_id), replace(marker, spec=started))
 
     def delete(self, resource_id: str) -> None:

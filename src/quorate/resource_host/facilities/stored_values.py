@@ -50,7 +50,7 @@ def _raise_for_status(response: ProgramAnswer) -> None:
 def response_error_text(response: ProgramAnswer) -> str:
     """Extract the error text from an error response of the daemon."""
     try:
-        problems = decode(response.body, _Refusal, "answer").problems
+        problems = decode(response.body, _Refusal, "response").problems
     except CorruptData:
         problems = ()
     return "; ".join(problem.what for problem in problems) or f"status {response.status}"

@@ -21,7 +21,7 @@ from quorate.sdk.resource_type import LogLevel, ResourceFailed, ResourceProblem
 
 INFINITE_TIMEOUT_S: Final = 10.0 * 365 * 24 * 3600
 
-ResultT = TypeVar("Result")
+ResultT = TypeVar("ResultT")
 
 
 class ResourceTypeCaller:

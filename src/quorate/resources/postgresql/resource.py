@@ -81,7 +81,9 @@ class Postgresql(ReplicatedType):
         except (BinariesNotFound, OSError) as problem:
             words = f"PostgreSQL can use {settings.data_directory}"
             return (
-                NodeCheck(code="data_version", words=words, passed=False, reason=str(problem), property="data_directory"),
+                NodeCheck(
+                    code="data_version", words=words, passed=False, reason=str(problem), property="data_directory"
+                ),
             )
         server = programs / "postgres"
         values = await validate_properties(settings, server)

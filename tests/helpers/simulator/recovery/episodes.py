@@ -154,7 +154,7 @@ class Episodes:
         spec = self._chance.choice(sorted(site.records().resources_of[group].values(), key=lambda one: one.id))
         site.trace(0, f"a property of {spec.id} changes")
         site.counts[(0, "property changed")] += 1
-        site.put(keys.SPEC_RESOURCE + spec.id, replace(spec, properties={"port": site.engine.revision}))
+        site.put(keys.SPEC_RESOURCE + spec.id, replace(spec, stored_properties={"port": site.engine.revision}))
         site.wait(STEP_S)
 
     def _clean_reboot(self) -> None:

@@ -14,7 +14,6 @@ from quorate.cli.session import Session, change_command, reject_empty
 @click.option("--node", required=True, callback=reject_empty, metavar="NODE", help="Use the data on this node.")
 @click.option(
     "--directory",
-    "directory",
     default="",
     callback=reject_empty,
     metavar="PATH",
@@ -22,7 +21,7 @@ from quorate.cli.session import Session, change_command, reject_empty
 )
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @change_command
-def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> None:
+def adopt(session: Session, group: str, node: str, directory: str, yes: bool) -> None:
     r"""Adopt the data on one node as the primary's.
 
     Use this after a restore with another tool, or after a major upgrade. The group must be stopped. When it starts
@@ -40,7 +39,7 @@ def adopt(session: Session, group: str, node: str, folder: str, yes: bool) -> No
     from quorate.model.resources.database_jobs import DatabaseJobRequest
     from quorate.schema.groups import AdoptionRequest
 
-    body = AdoptionRequest(node=node, directory=folder.rstrip("/"))
+    body = AdoptionRequest(node=node, directory=directory.rstrip("/"))
     preview = session.change("POST", "groups", group, "adopt", body=body, preview=True)
     question = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", directory=body.directory)
     found = run_job(session, node, question).found

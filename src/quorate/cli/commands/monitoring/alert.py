@@ -123,7 +123,7 @@ def create(
     modes = {mode: target for mode, target in (("mail", mail), ("webhook", webhook), ("command", command)) if target}
     if len(modes) != 1:
         raise Refused([error("alert_mode_missing")])
-    ((mode, target),) = ways.items()
+    ((mode, target),) = modes.items()
     request = NewAlertReceiver(
         name=name,
         mode=mode,  # type: ignore[arg-type]
@@ -144,7 +144,7 @@ def create(
 @alert.command("set")
 @click.argument("name", metavar="RECEIVER")
 @click.option(
-    "--mode", "mode", type=click.Choice(["mail", "webhook", "command"]), help="New delivery mode. Also needs --target."
+    "--mode", type=click.Choice(["mail", "webhook", "command"]), help="New delivery mode. Also needs --target."
 )
 @click.option(
     "--target",

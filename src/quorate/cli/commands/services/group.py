@@ -50,14 +50,18 @@ def group() -> None:
 )
 @click.option(
     "--instances",
-    "instances",
     metavar="NUMBER|all",
     callback=reject_empty,
     help="Clone the group: run this many instances, or one on every node. Default: 1.",
 )
 @change_command
 def create(
-    session: Session, name: str, preferred: str, failback: str | None, properties: tuple[str, ...], instances: str | None
+    session: Session,
+    name: str,
+    preferred: str,
+    failback: str | None,
+    properties: tuple[str, ...],
+    instances: str | None,
 ) -> None:
     r"""Create an empty group that is offline.
 

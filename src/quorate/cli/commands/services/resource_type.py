@@ -80,7 +80,7 @@ def register_type(session: Session, file: str) -> None:
         with path.open("rb") as opened:
             content = opened.read(MAX_TYPE_CODE_BYTES + 1)
         if len(content) > MAX_TYPE_CODE_BYTES:
-            raise Refused([error("type_code_too_large", most=MAX_TYPE_CODE_BYTES >> 10)])
+            raise Refused([error("type_code_too_large", maximum=MAX_TYPE_CODE_BYTES >> 10)])
         request = RegisterTypeRequest(code=content.decode())
     except (OSError, UnicodeDecodeError) as problem:
         why = problem.strerror if isinstance(problem, OSError) else "it is not a text in UTF-8"

@@ -24,6 +24,7 @@ from quorate.cli.session import (
     split_names,
 )
 from quorate.cli.terminal import echo
+from quorate.model.old_names import current_property_name
 
 if TYPE_CHECKING:
     from quorate.model.problems import Problem
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
 TEMPLATE_OPTIONS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
 """The options that choose a service template. Without one, the group has only a disk, an address, or both."""
 REPLICATED_DISK_PROPERTY_PATTERN: Final = re.compile(
-    r"(minor|take_over_from|resync_rate_mib|disk_timeout_ms|device@[^=]+)="
+    r"(minor|take_over_from|resync_rate_mib|copy_rate_mib|disk_timeout_ms|device@[^=]+)="
 )
 """Matches the properties that belong to the replicated disk, not to the server."""
 DATA_LOCATION_PROPERTIES: Final = (
@@ -225,9 +226,10 @@ def _with_properties(
     main = next((one for one in resources if one.name == SERVER_RESOURCE_NAME), None)
     main = main or next((one for one in resources if one.name == "disk"), resources[0])
     private, common = parse_resource_properties(properties, secrets, {}, property_lookup_for_type(session, main.type))
+    given = {current_property_name(f"type {main.type}", key) for key in private}
     changed = replace(
         main,
-        properties=main.properties | private,
+        properties={key: one for key, one in main.properties.items() if key not in given} | private,
         common=main.common | common,
         secrets=tuple(parse_pairs("--secret-file", secrets)),
     )

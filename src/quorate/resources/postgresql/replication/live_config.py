@@ -132,7 +132,9 @@ class LiveConfigManager:
             try:
                 await self._server.query(f"ALTER SYSTEM RESET {name}")
             except QueryRejected:  # ALTER SYSTEM is disabled, so its file was edited by hand
-                await self._server.run(*shell_command(REMOVE_SETTING_SCRIPT, self._server.settings.data_directory, name))
+                await self._server.run(
+                    *shell_command(REMOVE_SETTING_SCRIPT, self._server.settings.data_directory, name)
+                )
 
     def _values(self) -> tuple[str, ...]:
         return replication_parameter_values(

@@ -227,7 +227,9 @@ class Rebuilder:
     async def _remove_lock_and_files(self, *files: str) -> None:
         """Remove a stale lock file and `files` from the data directory. Raise ResourceProblem if it is in use."""
         await self._server.remove_stale_lock()
-        result = await self._server.run(*shell_command(REMOVE_FILES_SCRIPT, self._server.settings.data_directory, *files))
+        result = await self._server.run(
+            *shell_command(REMOVE_FILES_SCRIPT, self._server.settings.data_directory, *files)
+        )
         if result.exit_code != 0:
             raise ResourceFailed(result.text)
 

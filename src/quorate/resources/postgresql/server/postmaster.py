@@ -166,7 +166,13 @@ class Server:
         copy = f"0,/ready to accept/w {self._directory / START_LOG}"
         copy += f"\n0,{_CRASH}{{\n{_CRASH}w {self._directory / CRASH_LOG}\n}}"
         filters = (f"/{'|'.join(SUPPRESSED_LOG_MESSAGES)}/d\n{copy}", f"/^({'|'.join(sorted(MANAGED_SETTINGS))}) *=/Id")
-        arguments = (settings.data_directory, str(self._directory), "yes" if standby else "", *filters, str(settings.port))
+        arguments = (
+            settings.data_directory,
+            str(self._directory),
+            "yes" if standby else "",
+            *filters,
+            str(settings.port),
+        )
         own = command_line_settings(settings, syncs_slots=self.syncs_slots)
         values = {**own, **server_tls_settings(settings, str(self._directory)), **self.raised_limits}
         fixed = (f"--{name}={value}" for name, value in values.items())
@@ -224,7 +230,12 @@ class Server:
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
         """Return the limits that a standby needs to replay its WAL, and those that exceed the configured ones."""
         needed = (await self.control_data()).limits
-        argv = (self.binary, self.settings.data_directory, str(self._directory / MAIN_CONF), *HOT_STANDBY_LIMIT_SETTINGS)
+        argv = (
+            self.binary,
+            self.settings.data_directory,
+            str(self._directory / MAIN_CONF),
+            *HOT_STANDBY_LIMIT_SETTINGS,
+        )
         result = await self.run(*shell_command(READ_SETTINGS_SCRIPT, *argv))
         if result.exit_code != 0:
             return needed, {}  # the configuration is invalid, and the start will report why
