@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import click
+from click.shell_completion import CompletionItem
 
+from quorate.cli.session import Session
+from quorate.client.errors import CallFailed
+from quorate.model.problems import Refused
 from quorate.runtime.overriding import override
-
-if TYPE_CHECKING:
-    from click.shell_completion import CompletionItem
+from quorate.schema.names import NameList
 
 LIST_PATHS_BY_METAVAR: Final = {
     "NODE": "nodes",
@@ -37,13 +39,6 @@ class ObjectNameType(click.types.StringParamType):
     @override
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
         """Return the names that start with `incomplete`, or nothing if no node responds."""
-        from click.shell_completion import CompletionItem
-
-        from quorate.cli.session import Session
-        from quorate.client.errors import CallFailed
-        from quorate.model.problems import Refused
-        from quorate.schema.names import NameList
-
         del param
         path = self._path or LIST_PATHS_BY_METAVAR.get(str(ctx.params.get("kind")).upper())
         if not path:

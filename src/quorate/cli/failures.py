@@ -10,8 +10,10 @@ from collections.abc import Sequence
 
 import click
 
+from quorate import client
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.suggestions import suggest_command
+from quorate.lab.plan import LabError
 from quorate.model.problems import Problem, Refused, error, quote_name, suggest_name
 
 
@@ -37,8 +39,6 @@ def classify_exception(failure: Exception, argv: Sequence[str] = ()) -> tuple[Se
 
 
 def _client_problems(failure: Exception) -> tuple[Sequence[Problem], ExitStatus] | None:
-    from quorate import client
-
     match failure:
         case client.NoConnection():
             return failure.problems, ExitStatus.NO_CLUSTER
@@ -51,8 +51,6 @@ def _client_problems(failure: Exception) -> tuple[Sequence[Problem], ExitStatus]
 
 
 def _lab_problems(failure: Exception) -> tuple[Sequence[Problem], ExitStatus] | None:
-    from quorate.lab.plan import LabError
-
     return ([failure.problem], ExitStatus.FAILED) if isinstance(failure, LabError) else None
 
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING
 
 from quorate.cli.prompts import prompt
+from quorate.cli.session import Session
 from quorate.cli.terminal import echo
-
-if TYPE_CHECKING:
-    from quorate.cli.session import Session
-    from quorate.schema.changes import ChangeResponse
+from quorate.model.base import replace
+from quorate.model.problems import Refused
+from quorate.schema.changes import ChangeResponse, PropertyChange
+from quorate.schema.objects import ClusterStatus
 
 
 def prompt_for_lease(session: Session, changed: ChangeResponse) -> ChangeResponse:
@@ -18,11 +18,6 @@ def prompt_for_lease(session: Session, changed: ChangeResponse) -> ChangeRespons
 
     Return the response, without that warning if the user has chosen.
     """
-    from quorate.model.base import replace
-    from quorate.model.problems import Refused
-    from quorate.schema.changes import PropertyChange
-    from quorate.schema.objects import ClusterStatus
-
     others = tuple(one for one in changed.warnings if one.code != "lease_not_chosen")
     if others == changed.warnings or session.as_json or session.preview:
         return changed

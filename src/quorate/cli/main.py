@@ -13,9 +13,11 @@ import click
 
 from quorate.cli.deprecated_names import replace_deprecated_names
 from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.failures import classify_exception
 from quorate.cli.loading import load_command, prepare_command
 from quorate.cli.session import Session, print_problem
 from quorate.cli.terminal import echo, replace_unprintable_characters
+from quorate.model.problems import Refused, error, warning
 from quorate.runtime.overriding import override
 
 HELP_SECTIONS = {
@@ -89,8 +91,6 @@ class LazyRootGroup(click.Group):
         except (click.Abort, KeyboardInterrupt):
             sys.exit(130)
         except Exception as failure:
-            from quorate.cli.failures import classify_exception
-
             found = classify_exception(failure, own)
             if found is None:
                 raise
@@ -124,15 +124,11 @@ class LazyRootGroup(click.Group):
 
 
 def _warn_of_old_names(replaced: dict[str, str]) -> None:
-    from quorate.model.problems import warning
-
     print_problem(warning("name_deprecated", old=" ".join(replaced), new=" ".join(replaced.values())))
 
 
 def _reject_undecodable_arguments(words: Sequence[str]) -> None:
     if any("\ud800" <= c <= "\udfff" for word in words for c in word):
-        from quorate.model.problems import Refused, error
-
         raise Refused([error("argument_undecodable")])
 
 

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from quorate.cli.session import Session
+from quorate.client.errors import OutcomeUnknown, Unavailable
 from quorate.model.base import replace
-
-if TYPE_CHECKING:
-    from quorate.cli.session import Session
-    from quorate.model.problems import Problem
-    from quorate.schema.changes import ChangeResponse
-    from quorate.schema.preflight import ResourcePreflightRequest
+from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE
+from quorate.schema.changes import ChangeResponse
+from quorate.schema.preflight import ResourcePreflightRequest, ResourcePreflightResponse
 
 PREFLIGHT_TIMEOUT_S: Final = 4.0
 """Timeout after which the command continues without the preflight results. The daemon's is shorter."""
@@ -32,11 +32,6 @@ def run_preflight(
     Request errors are ignored, because the cluster rejects the change itself if it is invalid. With `needs_address`,
     raise Refused if no node has an interface for the resource's address.
     """
-    from quorate.client.errors import OutcomeUnknown, Unavailable
-    from quorate.model.problems import Refused, error, warning
-    from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE
-    from quorate.schema.preflight import ResourcePreflightResponse
-
     try:
         answer = session.cluster.request(
             ResourcePreflightResponse, "POST", "can-run", body=request, timeout_s=PREFLIGHT_TIMEOUT_S

@@ -7,6 +7,7 @@ import sys
 import click
 
 from quorate.cli.terminal import echo
+from quorate.model.problems import Refused, error
 from quorate.model.text.formatting import printable_text
 
 
@@ -15,8 +16,6 @@ def prompt(question: str, option: str, *, is_secret: bool = False, twice: bool =
 
     Raise Refused at end of input, as in a script. The error suggests using `option` instead.
     """
-    from quorate.model.problems import Refused, error
-
     unanswered = Refused([error("question_not_answered", option=option)])
     if not sys.stdin:
         raise unanswered

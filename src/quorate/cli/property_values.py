@@ -11,10 +11,12 @@ from typing import NoReturn
 
 from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, parse_pairs
+from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
 from quorate.model.problems import Refused, error
 from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
 from quorate.output.property_value import split_list
+from quorate.schema.changes import PropertyChange
 
 PropertyLookup = Callable[[str], PropertyDefinition | None]
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
@@ -42,9 +44,6 @@ def change_properties(session: Session, kind: str, option: str, given: Iterable[
 
     `kind` is the class of the object, and `given` contains the values of the option or argument `option`.
     """
-    from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
-    from quorate.schema.changes import PropertyChange
-
     values = parse_properties(option, given, lambda name: find_common_property(PROPERTY_SCHEMAS[kind].settable, name))
     session.finish(session.change("PATCH", *path, body=PropertyChange(properties=values)), "changed")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from quorate.model.problems import Refused, error, quote_name
 from quorate.model.text.amounts import example_values_for_unit, format_amount, parse_amount
 from quorate.runtime.overriding import override
 
@@ -21,8 +22,6 @@ class QuantityType(click.ParamType[float]):
         """Parse a value such as `5min` into this type's unit. Raise Refused if it is invalid or out of range."""
         if isinstance(value, int | float):
             return value
-        from quorate.model.problems import Refused, error, quote_name
-
         del ctx
         unit, found = self._unit, parse_amount(str(value), self._unit, bare="s" if self._is_time else "")
         option, given = param.opts[0] if param else "", quote_name(str(value))

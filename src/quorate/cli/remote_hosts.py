@@ -12,10 +12,14 @@ import click
 
 from quorate.cli.session import reject_empty
 from quorate.cli.terminal import echo
+from quorate.core.validation.measurements import Measurements
+from quorate.model.base import replace
+from quorate.model.problems import Refused, error, quote_name
+from quorate.node.config.paths import FilePaths
+from quorate.node.config.settings import load
 from quorate.runtime.command_lines import python_module_argv
 
 if TYPE_CHECKING:
-    from quorate.core.validation.measurements import Measurements
     from quorate.node.validation.joining import RunningCluster
 
 DEFAULT_SSH_COMMAND: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
@@ -25,8 +29,6 @@ DEFAULT_SSH_COMMAND: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
 def validate_hosts(_context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]) -> tuple[str, ...]:
     """Reject HOST arguments that ssh would parse as options, which could run arbitrary commands."""
     if wrong := [host for host in hosts if host.startswith("-") or host_name_of(host).startswith("-")]:
-        from quorate.model.problems import Refused, error, quote_name
-
         raise Refused([error("host_is_option", where="HOST", host=quote_name(host)) for host in wrong])
     return hosts
 
@@ -88,10 +90,6 @@ async def measure_hosts(
     reserve: bool = False,
 ) -> Measurements:
     """Run the validation measurements on these machines and between them, or else only on this machine."""
-    from quorate.core.validation.measurements import Measurements
-    from quorate.model.base import replace
-    from quorate.node.config.paths import FilePaths
-    from quorate.node.config.settings import load
     from quorate.node.validation.initiator import measure_machines
     from quorate.node.validation.responder import examine_machine
     from quorate.node.validation.session import open_command_session

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import click
 
 from quorate.cli.property_values import parse_properties, read_secret_properties
+from quorate.cli.session import Session
 from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common_property
 from quorate.model.old_names import current_property_name
-from quorate.model.resources.properties import PropertyDefinition, PropertyKind
-
-if TYPE_CHECKING:
-    from quorate.cli.session import Session
-    from quorate.model.resources.properties import PropertyValue
+from quorate.model.problems import Refused
+from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
+from quorate.schema.objects import ResourceView
+from quorate.schema.resource_types import TypeView
 
 HEALTH_CHECK_HELP: Final = (
     "Health check of the service: http://ADDRESS:PORT/PATH, tcp://ADDRESS:PORT or command:/PATH ARGUMENTS."
@@ -41,9 +41,6 @@ def property_lookup_for_type(session: Session, type_name: str) -> Callable[[str]
     The cluster is queried first, because importing a type is slow. If the responding node lacks the type, the local one
     is used. If there is none either, the function always returns None.
     """
-    from quorate.model.problems import Refused
-    from quorate.schema.resource_types import TypeView
-
     try:
         shown = session.fetch(TypeView, "resource-types", type_name)
     except Refused:
@@ -65,9 +62,6 @@ def property_lookup_for_resource(session: Session, name: str) -> Callable[[str],
 
     If the resource does not exist, the function always returns None.
     """
-    from quorate.model.problems import Refused
-    from quorate.schema.objects import ResourceView
-
     try:
         current = session.fetch(ResourceView, "resources", name)
     except Refused:

@@ -8,23 +8,21 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
+from quorate.adapters.encryption import derive_passphrase_key
 from quorate.cli import prompts
 from quorate.cli.session import parse_pairs, refuse_options
-
-if TYPE_CHECKING:
-    from quorate.model.backup.archive import ScryptParameters
+from quorate.model.backup.archive import ScryptParameters
+from quorate.model.problems import Refused, error
+from quorate.ports.secret_keys import DecryptionError
 
 
 def read_secret(option: str, path: str) -> list[str]:
     """Return the lines of a secret's file, or of standard input for `-`. Raise Refused if it is empty."""
     lines = read_text(path).splitlines()
     if not lines or not lines[0]:
-        from quorate.model.problems import Refused, error
-
         raise Refused([error("secret_file_empty", option=option, source=_source(path))])
     return lines
 
@@ -34,8 +32,6 @@ def read_text(path: str) -> str:
     try:
         return sys.stdin.read() if path == "-" else Path(path).read_text(encoding="utf-8")
     except (OSError, UnicodeDecodeError) as problem:
-        from quorate.model.problems import Refused, error
-
         why = problem.strerror if isinstance(problem, OSError) else problem
         source = _source(path)
         raise Refused([error("file_not_readable", source=source, problem=why)]) from problem
@@ -67,8 +63,6 @@ def read_join_token(value: str | None, path: str | None) -> str:
     Raise Refused unless exactly one of them is given.
     """
     if (value is None) == (path is None):
-        from quorate.model.problems import Refused, error
-
         raise Refused([error("token_not_given_once")])
     if value == "-" and sys.stdin.isatty():
         return prompts.prompt("Token", "--token-file", is_secret=True)
@@ -94,10 +88,6 @@ def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, ne
 
     Raise Refused if the passphrase is unusable.
     """
-    from quorate.adapters.encryption import derive_passphrase_key
-    from quorate.model.problems import Refused, error
-    from quorate.ports.secret_keys import DecryptionError
-
     if path is not None:
         refuse_options("with --passphrase-file", "ask")
         value = read_secret("--passphrase-file", path)[0]

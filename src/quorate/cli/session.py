@@ -9,21 +9,24 @@ import functools
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Concatenate, NoReturn, ParamSpec, TypeVar
+from typing import Concatenate, NoReturn, ParamSpec, TypeVar
 
 import click
 from click.core import ParameterSource
 
 from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.failures import classify_exception
 from quorate.cli.quantities import QuantityType
 from quorate.cli.terminal import echo, echo_json, print_page
-
-if TYPE_CHECKING:
-    from quorate.client import Cluster
-    from quorate.model.base import Value
-    from quorate.model.problems import Problem
-    from quorate.output.page import Page
-    from quorate.schema.changes import ChangeResponse
+from quorate.cli.wait_for_daemon import wait_for_daemon
+from quorate.client import Cluster
+from quorate.client.endpoints import find_endpoints, local_socket
+from quorate.model.base import Value, replace, to_builtins_with_defaults
+from quorate.model.problems import Problem, Refused, Severity, error, quote_name, to_capped_problems
+from quorate.node.config.paths import FilePaths
+from quorate.output.page import Page
+from quorate.output.views import to_page
+from quorate.schema.changes import ChangeResponse
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -56,20 +59,12 @@ class Session:
     def cluster(self) -> Cluster:
         """Return the client for the cluster, creating it on first use."""
         if self._cluster is None:
-            from quorate.cli.wait_for_daemon import wait_for_daemon
-            from quorate.client import Cluster
-            from quorate.client.endpoints import find_endpoints, local_socket
-            from quorate.node.config.paths import FilePaths
-
             if local_socket(self.endpoint) is not None:
                 wait_for_daemon(FilePaths.from_environment())
             self._cluster = Cluster(find_endpoints(self.endpoint), retry_for_s=self.retry_for_s, on_outdated=self._warn)
         return self._cluster
 
     def _warn(self, outdated: Problem) -> None:
-        from quorate.model.base import replace
-        from quorate.model.problems import Severity
-
         if self.warns_if_outdated:
             self.warns_if_outdated = False
             print_problem(replace(outdated, severity=Severity.WARNING))
@@ -117,14 +112,10 @@ class Session:
         elif make_page is not None:
             print_page(make_page(value))
         else:
-            from quorate.output.views import to_page
-
             print_page(to_page(value))
 
     def print_json(self, value: object) -> None:
         """Print a value as JSON with every field."""
-        from quorate.model.base import to_builtins_with_defaults
-
         echo_json(to_builtins_with_defaults(value), indent=2)
 
     def finish(self, changed: ChangeResponse, done: str, begun: str = "", *, failed: str = "failed") -> NoReturn:
@@ -177,8 +168,6 @@ def _run_with_error_handling(session: Session, function: Callable[[], R]) -> R:
     try:
         return function()
     except Exception as failure:
-        from quorate.cli.failures import classify_exception
-
         found = classify_exception(failure)
         if found is None:
             raise
@@ -197,8 +186,6 @@ def reject_empty(context: click.Context, parameter: click.Parameter, value: T) -
     given = value if isinstance(value, tuple) else (value,)
     is_empty = not all(str(entry).strip(" ,") for entry in given)
     if is_empty and context.get_parameter_source(parameter.name or "") is ParameterSource.COMMANDLINE:
-        from quorate.model.problems import Refused, error
-
         raise Refused([error("value_empty", option=parameter.opts[0])])
     return value
 
@@ -296,8 +283,6 @@ def refuse_options(condition: str, *names: str) -> None:
         if option.name in names and context.get_parameter_source(option.name) is ParameterSource.COMMANDLINE
     ]
     if given:
-        from quorate.model.problems import Refused, error
-
         raise Refused([error("option_without_effect", option=option, condition=condition) for option in given])
 
 
@@ -313,8 +298,6 @@ def chosen_flag(**flags: bool) -> str:
 def require_argument(value: T | None, argument: str) -> T:
     """Return an argument that only some forms of a command need. Raise Refused if it is missing."""
     if value is None:
-        from quorate.model.problems import Refused, error
-
         raise Refused([error("argument_missing", command=click.get_current_context().command_path, argument=argument)])
     return value
 
@@ -332,8 +315,6 @@ def local_command(function: Callable[Concatenate[Session, P], None]) -> Callable
 
 def parse_pairs(option: str, given: Iterable[str], form: str = "NAME=VALUE") -> dict[str, str]:
     """Parse `NAME=VALUE` arguments into a dictionary. Raise Refused for malformed or duplicate ones."""
-    from quorate.model.problems import Refused, error, quote_name, to_capped_problems
-
     found: dict[str, str] = {}
     wrong: list[str] = []
     repeated: list[str] = []

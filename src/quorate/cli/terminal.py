@@ -13,14 +13,13 @@ import json
 import locale
 import os
 import sys
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import click
 
 from quorate.model.text.formatting import printable_text
-
-if TYPE_CHECKING:
-    from quorate.output.page import Page
+from quorate.output.page import Page
+from quorate.output.render import plain_lines, print_colored
 
 _REPLACEMENTS: Final = {"→": "->", "…": "...", "≥": ">=", "≤": "<=", "•": "*", "·": "-", "–": "-", "−": "-", "×": "x"}
 _SAME_WIDTH: Final = {
@@ -53,8 +52,6 @@ def echo_json(value: object, indent: int | None = None, *, err: bool = False) ->
 
 def print_page(page: Page) -> None:
     """Print formatted output, in color if standard output is a terminal and NO_COLOR is not set."""
-    from quorate.output.render import plain_lines, print_colored
-
     if sys.stdout.isatty() and not os.environ.get("NO_COLOR"):
         print_colored(page)
     else:

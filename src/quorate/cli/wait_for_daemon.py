@@ -10,10 +10,10 @@ import socket
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-if TYPE_CHECKING:
-    from quorate.node.config.paths import FilePaths
+from quorate.node.config.paths import FilePaths
+from quorate.node.hardening import is_locked
 
 START_TIMEOUT_S: Final = 10.0
 POLL_INTERVAL_S: Final = 0.05
@@ -43,8 +43,6 @@ def _listens(path: Path) -> bool:
 
 
 def _node_runs(file_paths: FilePaths) -> bool:
-    from quorate.node.hardening import is_locked
-
     try:
         return is_locked(file_paths.sentinel_lock) or (file_paths.identity.exists() and _is_unit_active())
     except PermissionError:

@@ -10,20 +10,21 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final, NoReturn
+from typing import Final, NoReturn
 
-if TYPE_CHECKING:
-    from quorate.cli.session import Session
-    from quorate.client import CallFailed
-    from quorate.schema.changes import ChangeResponse
+from quorate.cli.session import Session
+from quorate.client import CallFailed, NoConnection
+from quorate.model.base import replace
+from quorate.node.config.paths import FilePaths
+from quorate.node.hardening import is_locked
+from quorate.schema.changes import ChangeResponse
+from quorate.schema.objects import NodeView, WhoAmI
 
 POLL_INTERVAL_S: Final = 0.2
 
 
 def wait_and_finish(session: Session, changed: ChangeResponse, done: str, has_ended: Callable[[], bool]) -> NoReturn:
     """Poll until `has_ended` returns True or the timeout expires. Then print the result and exit."""
-    from quorate.model.base import replace
-
     end = time.monotonic() + (session.wait_s or 0.0)
     while time.monotonic() < end:
         if has_ended():
@@ -34,9 +35,6 @@ def wait_and_finish(session: Session, changed: ChangeResponse, done: str, has_en
 
 def has_node_stopped(session: Session, *, here: bool) -> bool:
     """Return True if the node that this session talks to has stopped. `here` means that it is local."""
-    from quorate.client import CallFailed
-    from quorate.schema.objects import WhoAmI
-
     try:
         session.fetch(WhoAmI, "me")
     except CallFailed as problem:
@@ -46,9 +44,6 @@ def has_node_stopped(session: Session, *, here: bool) -> bool:
 
 def has_node_restarted(session: Session, name: str, previous: str) -> bool:
     """Return True if the node has rejoined the cluster since its incarnation `previous`."""
-    from quorate.client import CallFailed
-    from quorate.schema.objects import NodeView
-
     try:
         node = session.fetch(NodeView, "nodes", name)
     except CallFailed:  # the responding node may be the one that restarts
@@ -58,10 +53,6 @@ def has_node_restarted(session: Session, name: str, previous: str) -> bool:
 
 def error_proves_stopped(problem: CallFailed, *, here: bool) -> bool:
     """Return True if a failed request proves that the node has stopped. `here` means that it is local."""
-    from quorate.client import NoConnection
-    from quorate.node.config.paths import FilePaths
-    from quorate.node.hardening import is_locked
-
     if here:
         return not is_locked(FilePaths.from_environment().sentinel_lock)
     cause: BaseException | None = problem

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.properties import PropertyValue
 
 
 def value_text(value: PropertyValue) -> str:

@@ -15,6 +15,7 @@ from quorate.schema.changes import ChangeRequest
 from quorate.schema.configuration import Configuration, GroupEntry, ResourceEntry
 from quorate.schema.groups import NewGroup
 from quorate.schema.resources import NewResource
+from quorate.wire.configuration_file import serialize_configuration
 
 FormValues = Mapping[str, str]
 NODE_FIELD_PREFIX: Final = "node:"
@@ -527,10 +528,6 @@ def equivalent_command(answers: FormValues) -> str:
 
 def equivalent_config_file(answers: FormValues) -> str:
     """Return a configuration file for `quorate apply` that creates the same service."""
-    from quorate.wire.configuration_file import (
-        serialize_configuration,  # its library costs memory, and only the wizard needs it
-    )
-
     secrets = {one.name for one in selected_template(answers).questions if one.is_secret}
     resources, preferred = service_resources(answers), _preferred(answers)
     entries = {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 import math
+import zoneinfo
 from typing import Final
 
 MINUTE_S: Final = 60
@@ -16,8 +17,6 @@ class DisplayClock:
     """Formats timestamps relative to `now`, in the cluster's time zone or, if unknown, the local one."""
 
     def __init__(self, now: dt.datetime, time_zone: str) -> None:
-        import zoneinfo  # most commands show no local time
-
         try:
             self._zone: dt.tzinfo | None = zoneinfo.ZoneInfo(time_zone) if time_zone else None
         except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):

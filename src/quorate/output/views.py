@@ -12,7 +12,9 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.text.amounts import format_amount
 from quorate.model.text.formatting import format_duration_ms, format_repeat_count, humanize_identifier, pluralize
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
+from quorate.output.checks import check_page, checks_page
 from quorate.output.explain import group_page, node_page, resource_page
+from quorate.output.fencing import fence_device_page, fence_devices_page, fence_test_page
 from quorate.output.forecast import forecast_page, preview_page
 from quorate.output.incidents import incident_list_page, incident_page
 from quorate.output.instances import instances_section, location_text
@@ -82,14 +84,10 @@ def _resource_list(value: ResourceList) -> Page:
 
 
 def _checks(value: CheckList | CheckView) -> Page:
-    from quorate.output.checks import check_page, checks_page  # everyday commands do not need these pages
-
     return checks_page(value) if isinstance(value, CheckList) else check_page(value)
 
 
 def _fencing(value: FenceDeviceList | FenceDeviceView | FenceTestResult) -> Page:
-    from quorate.output.fencing import fence_device_page, fence_devices_page, fence_test_page
-
     if isinstance(value, FenceTestResult):
         return fence_test_page(value)
     return fence_devices_page(value) if isinstance(value, FenceDeviceList) else fence_device_page(value)

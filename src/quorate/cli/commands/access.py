@@ -7,11 +7,23 @@ from pathlib import Path
 
 import click
 
+from quorate.adapters.contexts import ClientContext, create_context_directory, safe_file_name, write_context_files
 from quorate.cli.prompts import prompt
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo
+from quorate.output.times import format_utc_time
+from quorate.schema.objects import ClusterStatus
+from quorate.schema.tokens import NewTokenResponse, TokenList, TokenRequest
+from quorate.schema.users import (
+    IssuedCertificate,
+    PasswordRequest,
+    SessionList,
+    SignInLinkResponse,
+    UserCertificateRequest,
+    UserList,
+)
 
 _ROLE = click.option(
     "--role",
@@ -61,9 +73,6 @@ def certificate(session: Session, name: str, role: str, days: int, directory: st
       quorate user certificate ann --role operator
     """
     from quorate.adapters import pki
-    from quorate.adapters.contexts import ClientContext, create_context_directory, safe_file_name, write_context_files
-    from quorate.schema.objects import ClusterStatus
-    from quorate.schema.users import IssuedCertificate, UserCertificateRequest
 
     if not directory:
         directory = safe_file_name(f"{session.fetch(ClusterStatus, 'cluster').name}-{name}")
@@ -86,7 +95,6 @@ def certificate(session: Session, name: str, role: str, days: int, directory: st
         return session.print_json(
             {"name": name, "role": role, "expires_at": issued.expires_at, "directory": str(directory_path)}
         )
-    from quorate.output.times import format_utc_time
 
     echo(f"{name} can use cluster {issued.cluster} with the role {role} until {format_utc_time(issued.expires_at)} UTC")
     echo(
@@ -107,8 +115,6 @@ def list_users(session: Session, sessions: bool) -> None:
       quorate user list
       quorate user list --sessions
     """
-    from quorate.schema.users import SessionList, UserList
-
     session.show(session.fetch(SessionList, "sessions") if sessions else session.fetch(UserList, "users"))
 
 
@@ -155,8 +161,6 @@ def password(session: Session, name: str, role: str | None, password_file: str |
     Example:
       quorate user password ann --role operator
     """
-    from quorate.schema.users import PasswordRequest
-
     path = password_file if password_file is not None or sys.stdin.isatty() else "-"
     given = (
         read_secret("--password-file", path)[0]
@@ -178,8 +182,6 @@ def console(session: Session) -> None:
     Example:
       quorate console
     """
-    from quorate.schema.users import SignInLinkResponse
-
     made = session.cluster.request(SignInLinkResponse, "POST", "sign-in-link")
     if session.as_json:
         return session.print_json({"addresses": made.addresses, "code": made.code, "lasts_s": made.lasts_s})
@@ -218,8 +220,6 @@ def create(session: Session, hours: int, witness: bool, quiet: bool) -> None:
     Example:
       quorate token create
     """
-    from quorate.schema.tokens import NewTokenResponse, TokenRequest
-
     if quiet:
         refuse_options("with --quiet", "as_json")
     made = session.cluster.request(NewTokenResponse, "POST", "tokens", body=TokenRequest(hours=hours, witness=witness))
@@ -248,8 +248,6 @@ def list_tokens(session: Session) -> None:
     Example:
       quorate token list
     """
-    from quorate.schema.tokens import TokenList
-
     session.show(session.fetch(TokenList, "tokens"))
 
 

@@ -9,6 +9,7 @@ import click
 
 from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, change_command, refuse_options
+from quorate.schema.groups import MaintenanceRequest
 
 MAINTENANCE_MESSAGES: Final = defaultdict(
     lambda: "in maintenance; the cluster does not start, restart or move groups automatically",
@@ -29,8 +30,6 @@ OFF_OPTION = click.option("--off", is_flag=True, help="End the maintenance now."
 
 def set_maintenance(session: Session, kind: str, name: str, for_s: int, *, off: bool) -> None:
     """Turn maintenance mode of an object on or off, print the result, and exit."""
-    from quorate.schema.groups import MaintenanceRequest
-
     if off:
         refuse_options("with --off", "for_s")
     path = (kind, name, "maintenance") if name else (kind, "maintenance")

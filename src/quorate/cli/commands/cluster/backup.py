@@ -6,19 +6,26 @@ cluster.
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
+from quorate.adapters.backup_files import check_backup_target, read_backup, write_backup
+from quorate.adapters.encryption import new_scrypt_parameters
 from quorate.cli.secret_files import derive_backup_key, passphrase_options
 from quorate.cli.session import Session, local_command, print_problem, read_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, print_page
+from quorate.model.backup.archive import Backup, BackupArchive, BackupManifest, BackupRequest
+from quorate.model.base import CorruptData
+from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, warning
 from quorate.model.text.formatting import pluralize
+from quorate.node.config.paths import FilePaths
+from quorate.output.page import Page, Section, Table
 
 if TYPE_CHECKING:
     from quorate.control.backup.store_snapshot import SnapshotView
-    from quorate.model.backup.archive import Backup, BackupManifest, BackupRequest
 
 
 @click.command("backup")
@@ -55,26 +62,17 @@ def backup(
       quorate cluster backup --check /var/backups/alpha.tar
     """
     if (target is None) == (checked is None):
-        from quorate.model.problems import Refused, error
-
         raise Refused([error("backup_action_form")])
     if checked is not None:
         refuse_options("with --check", "pass_phrase_file", "ask", "reason")
         _check(session, Path(checked))
     elif target is not None:
-        from quorate.adapters.encryption import new_scrypt_parameters
-        from quorate.model.backup.archive import BackupRequest
-
         form = new_scrypt_parameters()
         key = derive_backup_key(pass_phrase_file, form, ask=ask, new=True)
         _write(session, target, BackupRequest(passphrase=form, key=key) if key else BackupRequest(), reason)
 
 
 def _write(session: Session, target: str, request: BackupRequest, reason: str) -> None:
-    from quorate.adapters.backup_files import check_backup_target, write_backup
-    from quorate.model.backup.archive import BackupArchive
-    from quorate.model.problems import Refused
-
     target_path = Path(target)
     problems = check_backup_target(target_path / "x" if target.endswith("/") else target_path)
     if problems:
@@ -95,7 +93,6 @@ def _write(session: Session, target: str, request: BackupRequest, reason: str) -
 def _check(session: Session, path: Path) -> None:
     from quorate.control.backup.restore_checks import validate_backup_objects
     from quorate.control.backup.restore_contents import read_contents
-    from quorate.model.problems import Problem, Refused, has_errors
     from quorate.node.daemon.resource_types import InstalledTypes
 
     backup = read_valid_backup(path)[0]
@@ -124,9 +121,6 @@ def _print_secrets(manifest: BackupManifest) -> None:
 
 def read_valid_backup(path: Path) -> tuple[Backup, bytes]:
     """Return the backup in a file, and the bytes of the file. Raise Refused if the file is corrupt or unreadable."""
-    from quorate.adapters.backup_files import read_backup
-    from quorate.model.base import CorruptData
-    from quorate.model.problems import Refused, error
     from quorate.wire.backup_archive import read_archive
 
     data = read_backup(path)
@@ -150,8 +144,6 @@ def show_snapshot(session: Session, path: str | None) -> None:
       quorate cluster show-snapshot
     """
     from quorate.control.backup.store_snapshot import summarize_snapshot
-    from quorate.model.problems import Refused, error
-    from quorate.node.config.paths import FilePaths
 
     copy_path = Path(path) if path is not None else FilePaths.from_environment().store_snapshot
     if path is None and not copy_path.exists():
@@ -164,10 +156,6 @@ def show_snapshot(session: Session, path: str | None) -> None:
 
 
 def _age_s(at: str, copy_path: Path) -> float:
-    from datetime import UTC, datetime
-
-    from quorate.model.problems import Refused, error, quote_name
-
     try:
         return (datetime.now(UTC) - datetime.fromisoformat(at)).total_seconds()
     except (ValueError, TypeError, OverflowError) as problem:
@@ -177,9 +165,6 @@ def _age_s(at: str, copy_path: Path) -> float:
 
 
 def _print_snapshot(shown: SnapshotView) -> None:
-    from quorate.model.problems import warning
-    from quorate.output.page import Page, Section, Table
-
     facts = (
         ("cluster", f"{shown.cluster} ({shown.cluster_id})"),
         ("as of", f"revision {shown.revision}, read by {shown.written_by} at {shown.at}"),

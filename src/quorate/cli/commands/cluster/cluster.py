@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 import click
 
@@ -14,6 +14,7 @@ from quorate.cli.commands.maintenance import of_cluster
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
 from quorate.cli.quantities import QuantityType
+from quorate.cli.secret_files import read_secret
 from quorate.cli.session import (
     DAEMON_RESTART_TIMEOUT_S,
     Session,
@@ -25,11 +26,11 @@ from quorate.cli.session import (
 )
 from quorate.cli.terminal import echo
 from quorate.cli.wait_for_stop import has_node_stopped, wait_and_finish
+from quorate.client.endpoints import local_socket
+from quorate.model.problems import Refused, error, quote_name
 from quorate.model.text.formatting import pluralize
-
-if TYPE_CHECKING:
-    from quorate.schema.changes import ChangeResponse
-
+from quorate.schema.changes import ChangeResponse, OperationList
+from quorate.schema.cluster import ClusterCertificateView, CustomCertificate, DestroyRequest
 
 LAZY_SUBCOMMANDS = {
     "fault-domain": "cluster.fault_domain:fault_domain",
@@ -115,10 +116,6 @@ def tls_certificate(session: Session, certificate: str | None, key: str | None, 
       quorate cluster certificate
       quorate cluster certificate --replace cluster.pem cluster.key
     """
-    from quorate.cli.secret_files import read_secret
-    from quorate.model.problems import Refused, error
-    from quorate.schema.cluster import ClusterCertificateView, CustomCertificate
-
     if not replace:
         session.mark_read_only("without --replace", "certificate", "key", "automatic")
         return session.show(session.fetch(ClusterCertificateView, "cluster", "certificate"))
@@ -148,8 +145,6 @@ def operations(session: Session, operation_id: str | None, cancel: bool) -> None
       quorate cluster operations
       quorate cluster operations --cancel 01KCZ5W3G0Q8Z4N6T1X2Y3V4W5
     """
-    from quorate.schema.changes import OperationList
-
     if cancel:
         changed = session.change("POST", "operations", require_argument(operation_id, "ID"), "cancel")
         session.finish(changed, "the operation is cancelled")
@@ -211,7 +206,6 @@ def upgrade(
       quorate cluster upgrade --command "ssh {node} sudo apt-get upgrade --yes" --reboot "ssh {node} sudo reboot"
     """
     from quorate.cli.rolling_upgrade import RollingUpgrade, shell_operators, unknown_placeholders
-    from quorate.model.problems import Refused, error, quote_name
 
     if wrong := unknown_placeholders(f"{command} {reboot or ''}"):
         raise Refused([error("upgrade_placeholder", placeholder=name) for name in wrong])
@@ -289,8 +283,6 @@ def destroy(session: Session, yes: bool) -> None:
     Example:
       quorate cluster destroy --yes --wait
     """
-    from quorate.schema.cluster import DestroyRequest
-
     changed = session.change("POST", "cluster", "destroy", body=DestroyRequest(force=yes))
     finish_after_shutdown(
         session, changed, "destroyed", "is being destroyed; every node takes its groups offline and stops"
@@ -302,8 +294,6 @@ def finish_after_shutdown(session: Session, changed: ChangeResponse, done: str, 
 
     With --wait, first wait for the responding node to stop, too. Its response only covers the other nodes.
     """
-    from quorate.client.endpoints import local_socket
-
     if session.wait_s is None or changed.outcome == "pending":
         session.finish(changed, done, begun)
     here = local_socket(session.endpoint) is not None

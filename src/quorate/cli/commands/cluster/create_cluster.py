@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import ipaddress
+import socket
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
@@ -13,12 +16,18 @@ from quorate.cli.remote_hosts import SshSettings, echo_step, host_name_of, measu
 from quorate.cli.session import Session, local_command, parse_pairs, print_problem, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_json
 from quorate.core.authority.timings import PROFILES
+from quorate.core.validation.proposal import ClusterProposal, propose_cluster
+from quorate.core.validation.report import build_report
+from quorate.model.base import replace, to_builtins_with_defaults
+from quorate.model.problems import Refused, Severity, error, quote_name
 from quorate.model.text.formatting import pluralize
+from quorate.node.config.paths import FilePaths
+from quorate.node.setup.progress import SetupProgress
+from quorate.output.validation import report_problems
 from quorate.runtime.command_lines import start_command_hint
 from quorate.runtime.process_setup import full_environment
 
 if TYPE_CHECKING:
-    from quorate.core.validation.proposal import ClusterProposal
     from quorate.node.setup.create import SetupOptions
 
 REMOTE_COMMAND_TIMEOUT_S: Final = 300.0
@@ -125,12 +134,8 @@ def create(
 
 
 def _create_locally(session: Session, options: SetupOptions) -> None:
-    import ipaddress
 
-    from quorate.model.base import replace, to_builtins_with_defaults
-    from quorate.node.config.paths import FilePaths
     from quorate.node.setup.create import create_cluster
-    from quorate.node.setup.progress import SetupProgress
     from quorate.node.validation.facts import reachable_cidrs
 
     def report(progress: SetupProgress) -> None:
@@ -164,7 +169,6 @@ def _create_over_ssh(
     session: Session, options: SetupOptions, hosts: tuple[str, ...], ssh: SshSettings, *, is_confirmed: bool
 ) -> None:
     from quorate.cli.cluster_setup import ClusterSetup, SetupStepFailed
-    from quorate.model.problems import Refused, error
     from quorate.runtime.child_programs import ChildProgram, ProgramResult
 
     proposal = _checked_proposal(options, hosts, ssh)
@@ -208,14 +212,8 @@ def _create_over_ssh(
 def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSettings) -> ClusterProposal:
     """Validate the machines, and print the proposed nodes and networks. Raise Refused."""
     import asyncio
-    import ipaddress
-    from collections import Counter
 
-    from quorate.core.validation.proposal import propose_cluster
-    from quorate.core.validation.report import build_report
-    from quorate.model.problems import Refused, Severity, error
     from quorate.node.setup.create import option_problems
-    from quorate.output.validation import report_problems
 
     twice = [name for name, count in Counter(map(host_name_of, hosts)).items() if count > 1]
     problems = [error("name_given_twice", option="HOST", name=name) for name in twice]
@@ -258,15 +256,11 @@ def _print_timings(profile: str) -> None:
 
 def short_host_name() -> str:
     """Return the host name of this machine without its domain."""
-    import socket
-
     return socket.gethostname().partition(".")[0]
 
 
 def parse_number_pairs(option: str, given: tuple[str, ...]) -> dict[str, int]:
     """Parse `NAME=NUMBER` options into a dictionary. Raise Refused if one is malformed."""
-    from quorate.model.problems import Refused, error, quote_name
-
     pairs = parse_pairs(option, given, "NAME=NUMBER")
     wrong = {name: text for name, text in pairs.items() if not text.isdigit()}
     if wrong:

@@ -8,6 +8,11 @@ import click
 
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
+from quorate.model.base import CorruptData, decode
+from quorate.model.cluster.fault_domains import FaultDomainKind
+from quorate.model.problems import Refused, error
+from quorate.output.fault_domains import fault_domains_page
+from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, NewFaultDomain
 
 
 @click.group("fault-domain", cls=PropertyCommandGroup)
@@ -36,9 +41,6 @@ def list_domains(session: Session) -> None:
     Example:
       quorate cluster fault-domain list
     """
-    from quorate.output.fault_domains import fault_domains_page
-    from quorate.schema.fault_domains import FaultDomainList
-
     session.show(session.fetch(FaultDomainList, "fault-domains"), fault_domains_page)
 
 
@@ -66,9 +68,6 @@ def create(
       quorate cluster fault-domain create north
       quorate cluster fault-domain create rack4 --in north
     """
-    from quorate.model.cluster.fault_domains import FaultDomainKind
-    from quorate.schema.fault_domains import NewFaultDomain
-
     new = NewFaultDomain(
         name=name,
         parent=parent or "",
@@ -97,10 +96,6 @@ def change(session: Session, /, name: str, from_file: bool, **fields: str | None
       quorate cluster fault-domain set rack4 --to south --location "cellar, second row"
       quorate cluster fault-domain set --from-file places.json --dry-run
     """
-    from quorate.model.base import CorruptData, decode
-    from quorate.model.problems import Refused, error
-    from quorate.schema.fault_domains import FaultDomainChange
-
     if not from_file:
         changed = session.change("PATCH", "fault-domains", name, body=FaultDomainChange(**fields))
         session.finish(changed, "changed" if fields["parent"] is None else "moved")

@@ -6,6 +6,7 @@ The user must confirm the consequences first. `node.setup.force_quorum` does the
 from __future__ import annotations
 
 import os
+from datetime import UTC, datetime
 
 import click
 
@@ -13,6 +14,8 @@ from quorate.cli.prompts import prompt
 from quorate.cli.session import Session, local_command, print_problem, reject_empty
 from quorate.cli.terminal import echo
 from quorate.model.messages.message import with_node_prefix
+from quorate.model.problems import Refused, error, quote_name, warning
+from quorate.node.config.paths import FilePaths
 from quorate.runtime.command_lines import start_command_hint
 
 
@@ -56,10 +59,7 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
       quorate cluster start --force-quorum --without node2 --without node3
     """
     import asyncio
-    from datetime import UTC, datetime
 
-    from quorate.model.problems import Refused, error, quote_name, warning
-    from quorate.node.config.paths import FilePaths
     from quorate.node.setup.force_quorum import force_quorum as force
     from quorate.node.setup.force_quorum_plan import plan_forcing
 

@@ -10,6 +10,8 @@ import click
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, change_command, read_command, split_names
+from quorate.model.problems import Refused, error, quote_name
+from quorate.schema.group_sets import STARTUP_COUNT_ALL, GroupSetList, GroupSetRequest, GroupSetView
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -84,9 +86,6 @@ def _request(
     delay_s: int | None,
     description: str | None,
 ) -> object:
-    from quorate.model.problems import Refused, error, quote_name
-    from quorate.schema.group_sets import STARTUP_COUNT_ALL, GroupSetRequest
-
     counts = {"majority": 0, "all": STARTUP_COUNT_ALL}
     if count is not None and count not in counts and not count.isdigit():
         raise Refused([error("startup_count_form", count=quote_name(count))])
@@ -162,6 +161,4 @@ def list_sets(session: Session, name: str | None) -> None:
       quorate cluster group-set list
       quorate cluster group-set list databases
     """
-    from quorate.schema.group_sets import GroupSetList, GroupSetView
-
     session.show(session.fetch(GroupSetList, "sets") if name is None else session.fetch(GroupSetView, "sets", name))

@@ -10,6 +10,7 @@ import click
 from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty, require_argument
 from quorate.cli.terminal import echo
 from quorate.model.quorum.configuration import QuorumModel
+from quorate.schema.quorum import QuorumRequest, QuorumView, QuorumWhatIfResponse
 
 
 @click.group()
@@ -32,8 +33,6 @@ def show(session: Session, voters: tuple[str, ...], without: bool) -> None:
       quorate quorum show
       quorate quorum show --without node2 node3
     """
-    from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse
-
     if not without:
         refuse_options("unless you add --without", "voters")
         session.warns_if_outdated = False  # the response describes this problem itself
@@ -132,8 +131,6 @@ def set_model(
     Example:
       quorate quorum set node_and_disk_majority --directory /srv/quorum --wait
     """
-    from quorate.schema.quorum import QuorumRequest
-
     request = QuorumRequest(
         model=model,
         directory=directory,

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -13,11 +12,11 @@ from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.secret_files import derive_backup_key, passphrase_options
 from quorate.cli.session import Session, parse_pairs, print_problem, read_command
 from quorate.cli.terminal import echo
+from quorate.model.backup.archive import Backup
+from quorate.model.backup.restore import RestoreRequest, RestoreResult
+from quorate.model.base import replace
+from quorate.model.problems import has_errors
 from quorate.model.text.formatting import pluralize
-
-if TYPE_CHECKING:
-    from quorate.model.backup.archive import Backup
-    from quorate.model.backup.restore import RestoreResult
 
 RESTORE_TIMEOUT_S = 600.0
 """Timeout for the restore request. It is long, because the restore stops groups one at a time."""
@@ -75,8 +74,6 @@ def restore(
       quorate cluster restore /var/backups/alpha.tar --dry-run
       quorate cluster restore /var/backups/alpha.tar --yes
     """
-    from quorate.model.backup.restore import RestoreRequest, RestoreResult
-
     backup = read_valid_backup(file)[0]
     form = backup.manifest.passphrase
     request = RestoreRequest(
@@ -98,7 +95,6 @@ def restore(
 def _without_unused_entries(backup: Backup) -> bytes:
     """Strip the backup to what a restore reads, because its change history can be long."""
     from quorate.control.backup.restore_contents import restorable_entries
-    from quorate.model.base import replace
     from quorate.wire.backup_archive import serialize_entries, sha256_hex, write_archive
 
     entries = restorable_entries(backup.entries)
@@ -108,8 +104,6 @@ def _without_unused_entries(backup: Backup) -> bytes:
 
 
 def _print(session: Session, answer: RestoreResult) -> None:
-    from quorate.model.problems import has_errors
-
     if session.as_json:
         session.print_json(answer)
     else:

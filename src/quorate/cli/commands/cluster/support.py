@@ -9,7 +9,9 @@ import click
 
 from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, read_command, reject_empty
+from quorate.cli.support_archive import SupportArchive, now_s
 from quorate.cli.terminal import echo, echo_progress
+from quorate.model.problems import Refused, error
 
 
 @click.command("support-bundle")
@@ -47,9 +49,6 @@ def support_bundle(session: Session, target: str | None, since_s: int, limit_mb:
     Example:
       quorate cluster support-bundle --since 2h
     """
-    from quorate.cli.support_archive import SupportArchive, now_s
-    from quorate.model.problems import Refused, error
-
     path = Path(target or f"quorate-support-{datetime.now().astimezone():%Y%m%d-%H%M%S}.tar.gz")
     if path.exists() or not path.absolute().parent.is_dir():
         raise Refused([error("support_target_unusable", where="to", path=path)])

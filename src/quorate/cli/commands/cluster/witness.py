@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import sys
 from typing import TYPE_CHECKING
@@ -14,10 +15,12 @@ import click
 from quorate.cli.secret_files import read_join_token, token_options
 from quorate.cli.session import Session, local_command, reject_empty
 from quorate.cli.terminal import echo, print_page
+from quorate.model.quorum.witness_host import WitnessJoinRequest, WitnessJoinResponse
+from quorate.node.config.paths import FilePaths
+from quorate.output.page import Page, Section, Table
 from quorate.runtime.command_lines import start_command_hint
 
 if TYPE_CHECKING:
-    from quorate.model.quorum.witness_host import WitnessJoinRequest, WitnessJoinResponse
     from quorate.wire.join_token import JoinToken
 
 
@@ -75,7 +78,6 @@ def join(
     Example:
       quorate witness join - --address 10.77.9.200
     """
-    from quorate.node.config.paths import FilePaths
     from quorate.node.setup.join_witness import join_as_witness
 
     word = read_join_token(token, token_file)
@@ -116,9 +118,7 @@ def serve(session: Session, etcd: str) -> None:
       quorate witness serve
     """
     import asyncio
-    import os
 
-    from quorate.node.config.paths import FilePaths
     from quorate.node.witness.witness_host import serve as serve_all
 
     del session
@@ -137,9 +137,7 @@ def show(session: Session) -> None:
     """
     import asyncio
 
-    from quorate.node.config.paths import FilePaths
     from quorate.node.witness.status import witness_states
-    from quorate.output.page import Page, Section, Table
 
     found = asyncio.run(witness_states(FilePaths.from_environment()))
     if session.as_json:
@@ -185,7 +183,6 @@ def leave(session: Session, cluster: str, force: bool) -> None:
     """
     import asyncio
 
-    from quorate.node.config.paths import FilePaths
     from quorate.node.witness.status import leave_cluster
 
     kept = asyncio.run(leave_cluster(FilePaths.from_environment(), cluster, force=force))

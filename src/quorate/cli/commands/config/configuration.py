@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 import click
 
@@ -24,10 +23,13 @@ from quorate.cli.session import (
     require_argument,
 )
 from quorate.cli.terminal import echo, echo_file_content, print_page
+from quorate.model.history.changes import ObjectChange
+from quorate.model.problems import Refused, error, quote_name
 from quorate.model.text.formatting import pluralize
-
-if TYPE_CHECKING:
-    from quorate.model.history.changes import ObjectChange
+from quorate.output.changed_objects import changed_object_sections
+from quorate.output.page import Page
+from quorate.schema.changes import RenameRequest
+from quorate.schema.configuration import ConfigurationDifference, ConfigurationRequest, ConfigurationText
 
 COMPARE_TIMEOUT_S = 120.0
 """Timeout for comparing the cluster with a file. Agents validate the new resources one at a time."""
@@ -64,8 +66,6 @@ def rename(session: Session, kind: str, name: str, new_name: str | None) -> None
       quorate config rename group web shop
       quorate config rename cluster alpha
     """
-    from quorate.schema.changes import RenameRequest
-
     if kind == "cluster":
         refuse_options("for the cluster, which needs only one name", "new_name")
         session.finish(session.change("POST", "cluster", "rename", body=RenameRequest(name=name)), "renamed")
@@ -101,8 +101,6 @@ def export(session: Session, managed_by: str, states: bool) -> None:
     Example:
       quorate config export --managed-by web-team
     """
-    from quorate.schema.configuration import ConfigurationText
-
     query = ({"managed_by": managed_by} if managed_by else {}) | ({"states": "true"} if states else {})
     found = session.fetch(ConfigurationText, "configuration", query=query)
     if session.as_json:
@@ -135,8 +133,6 @@ def apply(session: Session, file: str, secrets: tuple[str, ...], ignore_agent: b
     Example:
       quorate apply -f cluster.yaml --dry-run
     """
-    from quorate.schema.configuration import ConfigurationRequest
-
     request = ConfigurationRequest(text=read_text(file), secrets=_read_secrets(secrets))
     changed = session.change("POST", "configuration", "apply", body=request, ignore_agent=ignore_agent)
     if not session.as_json:
@@ -156,8 +152,6 @@ def diff(session: Session, file: str) -> None:
     Example:
       quorate diff -f cluster.yaml
     """
-    from quorate.schema.configuration import ConfigurationDifference, ConfigurationRequest
-
     request = ConfigurationRequest(text=read_text(file))
     found = session.cluster.request(
         ConfigurationDifference, "POST", "configuration", "compare", body=request, timeout_s=COMPARE_TIMEOUT_S
@@ -173,8 +167,6 @@ def diff(session: Session, file: str) -> None:
 
 
 def _read_secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]]]:
-    from quorate.model.problems import Refused, error, quote_name
-
     form, found = "OBJECT/NAME=FILE", dict[str, dict[str, tuple[str, ...]]]()
     for place, file in parse_pairs("--secret-file", given, form).items():
         holder, _, name = place.rpartition("/")
@@ -185,8 +177,5 @@ def _read_secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]
 
 
 def _print_changes(objects: tuple[ObjectChange, ...]) -> None:
-    from quorate.output.changed_objects import changed_object_sections
-    from quorate.output.page import Page
-
     if objects:
         print_page(Page(tuple(changed_object_sections(objects))))

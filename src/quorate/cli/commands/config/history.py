@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import click
 
 from quorate.cli.session import Session, change_command, print_problem, read_command, reject_empty
 from quorate.cli.terminal import echo, print_page
+from quorate.model.history.changes import ConfigurationDiff, PastChangeView, RevertRequest
+from quorate.model.problems import warning
 from quorate.model.text.formatting import format_duration_ms, humanize_identifier, pluralize
-
-if TYPE_CHECKING:
-    from quorate.model.history.changes import PastChangeView
-    from quorate.output.page import Section
-    from quorate.schema.history import PastChange
+from quorate.output.changed_objects import changed_object_sections
+from quorate.output.page import Page, Section, Table
+from quorate.schema.history import PastChange, PastChanges
 
 
 @click.group()
@@ -49,15 +47,10 @@ def list_changes(session: Session, limit: int, about: str) -> None:
     Example:
       quorate history list --object web --limit 20
     """
-    from quorate.schema.history import PastChanges
-
     query = {"limit": str(limit), **({"object": about} if about else {})}
     found = session.fetch(PastChanges, "history", query=query)
     if session.as_json:
         return session.print_json(found)
-    from quorate.model.problems import warning
-    from quorate.output.page import Page, Section, Table
-
     rows = tuple(_row(change) for change in found.changes)
     print_page(Page((Section(table=Table(("revision", "at", "by", "change", "detail", "reason"), rows)),)))
     if found.damaged:
@@ -84,14 +77,9 @@ def show(session: Session, change: str) -> None:
     Example:
       quorate history show 1742
     """
-    from quorate.model.history.changes import PastChangeView
-
     found = session.fetch(PastChangeView, "history", change)
     if session.as_json:
         return session.print_json(found)
-    from quorate.output.changed_objects import changed_object_sections
-    from quorate.output.page import Page, Section
-
     facts = (
         ("change", found.what),
         ("revision", str(found.revision)),
@@ -134,16 +122,10 @@ def diff(session: Session, since: str, until: str, about: str) -> None:
     Example:
       quorate history diff 1700 1742 --object web
     """
-    from quorate.model.history.changes import ConfigurationDiff
-
     query = {"since": since, "until": until, "object": about}
     found = session.fetch(ConfigurationDiff, "history", "diff", query=query)
     if session.as_json:
         return session.print_json(found)
-    from quorate.model.problems import warning
-    from quorate.output.changed_objects import changed_object_sections
-    from quorate.output.page import Page, Section
-
     words = f"from revision {found.since} to {found.until}: "
     words += f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences"
     print_page(Page((Section(sentences=(words,)), *changed_object_sections(found.objects))))
@@ -172,15 +154,11 @@ def revert(session: Session, change: str, force: bool) -> None:
     Example:
       quorate history revert 1742 --reason "wrong address"
     """
-    from quorate.model.history.changes import RevertRequest
-
     changed = session.change("POST", "history", change, "revert", body=RevertRequest(force=force))
     session.finish(changed, "change reverted")
 
 
 def _moved_groups(found: PastChangeView) -> Section:
-    from quorate.output.page import Section, Table
-
     more = (f"and {pluralize(found.more_moved_groups, 'more group')}",) if found.more_moved_groups else ()
     rows = tuple(
         (

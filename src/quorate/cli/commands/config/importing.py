@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import click
 
 from quorate.cli.secret_files import read_text
 from quorate.cli.session import Session, local_command, print_problem
 from quorate.cli.terminal import echo_file_content
-
-if TYPE_CHECKING:
-    from quorate.model.resources.resource_type import Manifest
+from quorate.importers.keepalived import import_keepalived
+from quorate.importers.pacemaker import import_pacemaker
+from quorate.model.resources.resource_type import Manifest
 
 
 @click.command("import")
@@ -32,9 +30,6 @@ def import_(session: Session, source: str, file: str) -> None:
       quorate config import pacemaker cib.xml
       quorate config import keepalived /etc/keepalived/keepalived.conf
     """
-    from quorate.importers.keepalived import import_keepalived
-    from quorate.importers.pacemaker import import_pacemaker
-
     text = read_text(file)
     if source == "pacemaker":
         found = import_pacemaker(text.encode(), file, manifest_or_reason)

@@ -3,22 +3,26 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING
 
 import click
 
 from quorate.cli.property_values import parse_properties
+from quorate.cli.resource_settings import property_lookup_for_resource
 from quorate.cli.session import Session, change_command, ignore_agent_option, read_command
 from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
-from quorate.model.resources.properties import format_property_value
+from quorate.model.problems import Refused, error
+from quorate.model.resources.properties import PropertyDefinition, PropertyValue, format_property_value
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.text.amounts import format_amount
 from quorate.output.page import Page, Section, Table
 from quorate.output.property_value import value_text
-
-if TYPE_CHECKING:
-    from quorate.model.resources.properties import PropertyDefinition, PropertyValue
-    from quorate.schema.properties import ObjectProperties, PropertyList, PropertyView
+from quorate.schema.properties import (
+    ObjectProperties,
+    ObjectPropertiesRequest,
+    PropertyList,
+    PropertyView,
+    SetPropertiesRequest,
+)
 
 
 @click.command()
@@ -40,8 +44,6 @@ def show(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
     Example:
       quorate config show group web
     """
-    from quorate.schema.properties import PropertyList
-
     query = {key: text for key, text in (("kind", kind), ("object", name)) if text}
     found = session.fetch(PropertyList, "properties", query=query)
     session.show(found, lambda found: properties_page(found, wsfc=wsfc))
@@ -62,9 +64,6 @@ def set_several(session: Session, words: tuple[str, ...], ignore_agent: bool) ->
     Example:
       quorate config set group/web priority=3000 resource/web/site restart_threshold=1
     """
-    from quorate.model.problems import Refused, error
-    from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
-
     asked: list[tuple[str, str, list[str]]] = []
     for word in words:
         if "=" not in word:
@@ -86,8 +85,6 @@ def set_several(session: Session, words: tuple[str, ...], ignore_agent: bool) ->
 
 
 def _values(session: Session, kind: str, name: str, given: list[str]) -> dict[str, PropertyValue]:
-    from quorate.cli.resource_settings import property_lookup_for_resource
-
     settable = PROPERTY_SCHEMAS[kind].settable if kind in PROPERTY_SCHEMAS else ()
     private = kind == "resource" and any(
         find_common_property(settable, word.partition("=")[0]) is None for word in given

@@ -6,7 +6,10 @@ import secrets
 
 import click
 
+from quorate.cli.database_jobs import ADOPTION_PENDING_MESSAGE, confirm_adoption, run_job
 from quorate.cli.session import Session, change_command, reject_empty
+from quorate.model.resources.database_jobs import DatabaseJobRequest
+from quorate.schema.groups import AdoptionRequest
 
 
 @click.command()
@@ -35,10 +38,6 @@ def adopt(session: Session, group: str, node: str, directory: str, yes: bool) ->
       quorate replica adopt db --node n1 --reason "restored with Barman"
       quorate replica adopt db --node n1 --directory /var/lib/postgresql/quorate.new
     """
-    from quorate.cli.database_jobs import ADOPTION_PENDING_MESSAGE, confirm_adoption, run_job
-    from quorate.model.resources.database_jobs import DatabaseJobRequest
-    from quorate.schema.groups import AdoptionRequest
-
     body = AdoptionRequest(node=node, directory=directory.rstrip("/"))
     preview = session.change("POST", "groups", group, "adopt", body=body, preview=True)
     question = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", directory=body.directory)

@@ -4,10 +4,19 @@ from __future__ import annotations
 
 import secrets
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 import click
 
+from quorate.cli.database_jobs import (
+    adoption_commands,
+    archive_commits,
+    confirm_adoption,
+    fetch_group_owner,
+    require_adoptable,
+    restart_with_restored_data,
+    run_job,
+)
+from quorate.cli.prompts import prompt
 from quorate.cli.session import (
     Session,
     change_command,
@@ -18,9 +27,10 @@ from quorate.cli.session import (
     reject_empty,
 )
 from quorate.cli.terminal import echo, print_page
-
-if TYPE_CHECKING:
-    from quorate.model.resources.database_jobs import DatabaseJobStatus, RestoreTarget
+from quorate.model.base import replace
+from quorate.model.problems import Refused, error, warning
+from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
+from quorate.output.page import Page, Section, Table
 
 
 @click.group()
@@ -46,10 +56,6 @@ def backup(session: Session, group: str, full: bool, lists: bool) -> None:
       quorate postgresql backup db --full
       quorate postgresql backup --list db
     """
-    from quorate.cli.database_jobs import fetch_group_owner, run_job
-    from quorate.model.resources.database_jobs import DatabaseJobRequest
-    from quorate.output.page import Page, Section, Table
-
     chosen_flag(lists=lists, full=full)
     request = DatabaseJobRequest(
         group=group, id=secrets.token_hex(4), action="list" if lists else "backup", is_full=full
@@ -80,9 +86,6 @@ def verify(session: Session, group: str) -> None:
     Example:
       quorate postgresql verify db
     """
-    from quorate.cli.database_jobs import fetch_group_owner, run_job
-    from quorate.model.resources.database_jobs import DatabaseJobRequest
-
     request = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="verify")
     job = run_job(session, fetch_group_owner(session, group), request)
     if session.as_json:
@@ -104,11 +107,6 @@ def take_repository(session: Session, group: str, yes: bool) -> None:
     Example:
       quorate postgresql take-repository db
     """
-    from quorate.cli.database_jobs import fetch_group_owner, run_job
-    from quorate.cli.prompts import prompt
-    from quorate.model.problems import Refused, error
-    from quorate.model.resources.database_jobs import DatabaseJobRequest
-
     node = fetch_group_owner(session, group)
     if not yes:
         effect = f"The previous writer will make no more backups, and those of group {group} will expire its old ones"
@@ -130,8 +128,6 @@ def _parse_time(text: str) -> float:
     except (ValueError, OverflowError):
         time_s = 0.0
     if time_s <= 0:
-        from quorate.model.problems import Refused, error
-
         problem = "give a date and a time, such as '2026-12-24 18:30:00+01:00'"
         raise Refused(
             [error("value_form", parameter="--to-time", problem=problem, command="quorate postgresql restore")]
@@ -222,19 +218,6 @@ def restore(
     Example:
       quorate postgresql restore db --to-time '2026-12-24 18:30:00' --reason "orders were deleted"
     """
-    from quorate.cli.database_jobs import (
-        adoption_commands,
-        archive_commits,
-        confirm_adoption,
-        fetch_group_owner,
-        require_adoptable,
-        restart_with_restored_data,
-        run_job,
-    )
-    from quorate.model.base import replace
-    from quorate.model.problems import warning
-    from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
-
     if time_s:
         refuse_options("with --to-time", "name")
     target = RestoreTarget(time_s=time_s or 0.0, name=name, backup=first, timeline=timeline or 0)

@@ -6,6 +6,8 @@ import click
 
 from quorate.cli.commands.databases.adopt import adopt
 from quorate.cli.session import Session, change_command, read_command, reject_empty
+from quorate.output.page import Page
+from quorate.output.replicas import replicas_section
 
 
 @click.group()
@@ -27,8 +29,6 @@ def list_replicas(session: Session, name: str) -> None:
       quorate replica list db
     """
     from quorate.cli.replica_operations import fetch_replicas
-    from quorate.output.page import Page
-    from quorate.output.replicas import replicas_section
 
     session.show(fetch_replicas(session, name), lambda found: Page(sections=replicas_section(found)))
 

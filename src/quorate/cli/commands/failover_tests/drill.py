@@ -8,6 +8,9 @@ from typing import NoReturn
 import click
 
 from quorate.cli.session import Session, change_command, read_command
+from quorate.client.errors import ChangeFailed, NotFinished
+from quorate.output.drills import drills_page
+from quorate.schema.drills import DrillList, NewDrill
 
 
 @click.group()
@@ -102,16 +105,10 @@ def list_drills(session: Session) -> None:
     Example:
       quorate drill list
     """
-    from quorate.output.drills import drills_page
-    from quorate.schema.drills import DrillList
-
     session.show(session.fetch(DrillList, "drills"), drills_page)
 
 
 def _start(session: Session, kind: str, target: str) -> NoReturn:
-    from quorate.client.errors import ChangeFailed, NotFinished
-    from quorate.schema.drills import NewDrill
-
     body = NewDrill(kind=kind, target=target)  # type: ignore[arg-type]
     change = session.cluster.change("POST", "drills", body=body, reason=session.reason, preview=session.preview)
     if session.wait_s is not None:

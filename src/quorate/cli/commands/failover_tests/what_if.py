@@ -6,6 +6,8 @@ import click
 
 from quorate.cli.completion import ObjectNameType
 from quorate.cli.session import Session, chosen_flag, read_command, refuse_options, require_argument
+from quorate.client.connection import FORECAST_TIMEOUT_S
+from quorate.schema.previews import Forecast, Preview
 
 
 @click.command("what-if")
@@ -27,9 +29,6 @@ def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None
       quorate what-if --node-loss node1 node2
       quorate what-if --site-loss berlin
     """
-    from quorate.client.connection import FORECAST_TIMEOUT_S
-    from quorate.schema.previews import Forecast
-
     loss = chosen_flag(**losses).replace("_", "-")
     if loss not in {"", "quorum-loss"}:
         return show_failure_preview(session, loss, ",".join(require_argument(names or None, "NAME")))
@@ -41,7 +40,4 @@ def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None
 
 def show_failure_preview(session: Session, *path: str) -> None:
     """Print the predicted effects of a failure. `path` is the API route after `/v1/what-if`."""
-    from quorate.client.connection import FORECAST_TIMEOUT_S
-    from quorate.schema.previews import Preview
-
     session.show(session.cluster.fetch(Preview, "what-if", *path, timeout_s=FORECAST_TIMEOUT_S))

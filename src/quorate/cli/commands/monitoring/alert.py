@@ -12,6 +12,15 @@ from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret_files, secret_file_option
 from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
+from quorate.model.problems import Refused, error
+from quorate.schema.alerts import (
+    AlertList,
+    AlertReceiverChange,
+    AlertReceiverList,
+    AlertReceiverView,
+    AlertTestResult,
+    NewAlertReceiver,
+)
 
 
 @click.group(cls=PropertyCommandGroup)
@@ -117,9 +126,6 @@ def create(
       quorate alert create chat --webhook https://chat.example.org/hooks/7 --severity error
       quorate alert create watcher --webhook https://example.org/ping/7 --alive-every 1min
     """
-    from quorate.model.problems import Refused, error
-    from quorate.schema.alerts import NewAlertReceiver
-
     modes = {mode: target for mode, target in (("mail", mail), ("webhook", webhook), ("command", command)) if target}
     if len(modes) != 1:
         raise Refused([error("alert_mode_missing")])
@@ -177,8 +183,6 @@ def change(
       quorate alert set ops --severity error
       quorate alert set ops --secret-file password=FILE
     """
-    from quorate.schema.alerts import AlertReceiverChange
-
     request = AlertReceiverChange(
         mode=mode,  # type: ignore[arg-type]
         target=_dash_to_empty(target),
@@ -221,8 +225,6 @@ def list_receivers(session: Session, name: str | None, history: bool) -> None:
       quorate alert list ops
       quorate alert list --history
     """
-    from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView
-
     if history:
         refuse_options("with --history", "name")
         session.show(session.fetch(AlertList, "alerts"))
@@ -245,8 +247,6 @@ def check(session: Session, name: str) -> None:
     Example:
       quorate alert test ops
     """
-    from quorate.schema.alerts import AlertTestResult
-
     found = session.cluster.request(AlertTestResult, "POST", "alert-receivers", name, "test")
     session.show(found)
     sys.exit(ExitStatus.OK if found.succeeded else ExitStatus.FAILED)

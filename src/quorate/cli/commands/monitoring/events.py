@@ -9,6 +9,8 @@ import click
 
 from quorate.cli.session import Session, read_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_json
+from quorate.model.base import to_builtins_with_defaults
+from quorate.output.views import event_lines
 
 DEFAULT_EVENT_COUNT: Final = 30
 IDLE_TIMEOUT_S: Final = 1.0
@@ -39,9 +41,6 @@ def events(session: Session, follow: bool, limit: int | None, after: str) -> Non
       quorate events
       quorate events --follow
     """
-    from quorate.model.base import to_builtins_with_defaults
-    from quorate.output.views import event_lines
-
     if after:
         refuse_options("with --after", "limit")
     with contextlib.closing(session.cluster.watch(reconnects=follow)) as stream:

@@ -6,6 +6,9 @@ import click
 
 from quorate.cli.completion import ObjectNameType
 from quorate.cli.session import Session, read_command, require_argument
+from quorate.model.base import Value, replace
+from quorate.model.problems import Refused, error, quote_name
+from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 
 
 @click.command()
@@ -27,10 +30,6 @@ def explain(session: Session, kind: str | None, name: str | None) -> None:
       quorate explain web/server
       quorate explain node node1
     """
-    from quorate.model.base import Value, replace
-    from quorate.model.problems import Refused, error, quote_name
-    from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
-
     views: dict[str, type[Value]] = {
         "group": GroupExplanation,
         "node": NodeExplanation,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from quorate.cli.session import Session, change_command, read_command, reject_empty
+from quorate.schema.incidents import IncidentList, IncidentView, NewIncidentNote
 
 
 @click.group()
@@ -29,8 +30,6 @@ def list_incidents(session: Session, group: str, limit: int | None) -> None:
     Example:
       quorate incident list --group web --limit 5
     """
-    from quorate.schema.incidents import IncidentList
-
     query = {**({"group": group} if group else {}), **({"limit": str(limit)} if limit else {})}
     session.show(session.fetch(IncidentList, "incidents", query=query))
 
@@ -48,8 +47,6 @@ def show(session: Session, incident_id: str) -> None:
     Example:
       quorate incident show
     """
-    from quorate.schema.incidents import IncidentView
-
     session.show(session.fetch(IncidentView, "incidents", incident_id))
 
 
@@ -66,7 +63,5 @@ def note(session: Session, incident_id: str, text: str) -> None:
     Example:
       quorate incident note 55 "The power supply of node2 was broken. It is replaced."
     """
-    from quorate.schema.incidents import NewIncidentNote
-
     changed = session.change("POST", "incidents", incident_id, "notes", body=NewIncidentNote(text=text))
     session.finish(changed, "note added")

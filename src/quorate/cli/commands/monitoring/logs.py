@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import time
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import click
 
 from quorate.cli.completion import ObjectNameType
 from quorate.cli.session import DAEMON_RESTART_TIMEOUT_S, Session, print_problem, read_command, refuse_options
 from quorate.cli.terminal import echo, echo_json
-
-if TYPE_CHECKING:
-    from quorate.schema.support import ResourceLog
+from quorate.model.base import replace, to_builtins_with_defaults
+from quorate.model.problems import Refused, warning
+from quorate.schema.objects import GroupView
+from quorate.schema.resources import JobRunList
+from quorate.schema.support import LogLine, ResourceLog
 
 FOLLOW_INTERVAL_S: Final = 1.0
 MAX_LOG_LINES: Final = 1000
@@ -45,11 +47,6 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
       quorate logs web/server --follow
       quorate logs --runs nightly-backup
     """
-    from quorate.model.base import to_builtins_with_defaults
-    from quorate.model.problems import Refused, warning
-    from quorate.schema.objects import GroupView
-    from quorate.schema.resources import JobRunList
-
     if runs:
         refuse_options("with --runs", "follow", "limit")
         return session.show(session.fetch(JobRunList, "resources", name, "runs"))
@@ -84,9 +81,6 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
 
 def _read(session: Session, cursors: dict[str, str], limit: int) -> ResourceLog:
     """Return the merged new lines of the resources in `cursors`, and advance the cursor of each."""
-    from quorate.model.base import replace
-    from quorate.schema.support import LogLine, ResourceLog
-
     lines, silent = list[LogLine](), set[str]()
     for name, after in cursors.items():
         query = {"limit": str(limit), **({"after": after} if after else {})}

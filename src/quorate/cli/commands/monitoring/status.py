@@ -6,8 +6,12 @@ import sys
 
 import click
 
+from quorate.cli.failures import classify_exception
 from quorate.cli.session import Session, read_command, refuse_options
 from quorate.cli.terminal import echo
+from quorate.model.problems import Severity
+from quorate.output.views import status_page
+from quorate.schema.objects import ClusterStatus
 
 
 @click.command()
@@ -27,12 +31,8 @@ def status(session: Session, check: bool, verbose: bool) -> None:
       quorate status
       quorate status --check
     """
-    from quorate.schema.objects import ClusterStatus
-
     session.warns_if_outdated = False  # the status lists this problem itself
     if not check:
-        from quorate.output.views import status_page
-
         return session.show(session.fetch(ClusterStatus, "cluster"), lambda found: status_page(found, verbose=verbose))
     refuse_options("with --check", "verbose")
     code, summary = _nagios_status(session)
@@ -45,10 +45,6 @@ def status(session: Session, check: bool, verbose: bool) -> None:
 
 
 def _nagios_status(session: Session) -> tuple[int, str]:
-    from quorate.cli.failures import classify_exception
-    from quorate.model.problems import Severity
-    from quorate.schema.objects import ClusterStatus
-
     try:
         found = session.fetch(ClusterStatus, "cluster")
     except Exception as failure:

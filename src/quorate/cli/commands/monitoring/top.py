@@ -9,6 +9,8 @@ import click
 
 from quorate.cli.session import Session, fullscreen_command
 from quorate.cli.terminal import use_fixed_width_replacements
+from quorate.model.problems import Refused, error
+from quorate.schema.objects import WhoAmI
 
 
 @click.command()
@@ -24,8 +26,6 @@ def top(session: Session) -> None:
     Example:
       quorate top
     """
-    from quorate.model.problems import Refused, error
-    from quorate.schema.objects import WhoAmI
 
     streams = (sys.__stdin__, sys.__stdout__, sys.__stderr__)
     if os.environ.get("TERM", "dumb") == "dumb" or not all(

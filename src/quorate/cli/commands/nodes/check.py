@@ -10,6 +10,7 @@ import click
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, change_command, read_command, reject_empty
+from quorate.schema.checks import CheckChange, CheckList, CheckView, NewCheck
 
 
 @click.group(cls=PropertyCommandGroup)
@@ -72,8 +73,6 @@ def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: AN
       quorate node check create gateway ping://192.0.2.1 ping://192.0.2.2
       quorate node check create storage command:/usr/local/bin/san-ok --user nobody
     """
-    from quorate.schema.checks import NewCheck
-
     request = NewCheck(name=name, **{own: value for own, value in settings.items() if value is not None})
     done = f"created; use it: quorate group set GROUP needs_checks={name}"
     session.finish(session.change("POST", "checks", body=request), done)
@@ -98,8 +97,6 @@ def change(session: Session, /, name: str, targets: tuple[str, ...], **settings:
     Example:
       quorate node check set gateway --interval 1s --failures 5
     """
-    from quorate.schema.checks import CheckChange
-
     request = CheckChange(targets=targets or None, **settings)
     session.finish(session.change("PATCH", "checks", name, body=request), "changed")
 
@@ -130,6 +127,4 @@ def list_checks(session: Session, name: str | None) -> None:
       quorate node check list
       quorate node check list gateway
     """
-    from quorate.schema.checks import CheckList, CheckView
-
     session.show(session.fetch(CheckList, "checks") if name is None else session.fetch(CheckView, "checks", name))

@@ -12,6 +12,9 @@ from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret_files, secret_file_option
 from quorate.cli.session import Session, change_command, parse_pairs, read_command, reject_empty
+from quorate.model.problems import Refused, error
+from quorate.model.security.secret_rule import is_secret_name
+from quorate.schema.fencing import FenceDeviceChange, FenceDeviceList, FenceDeviceView, FenceTestResult, NewFenceDevice
 
 
 @click.group(cls=PropertyCommandGroup)
@@ -35,8 +38,6 @@ def list_devices(session: Session, name: str | None) -> None:
       quorate fence list
       quorate fence list ipmi-node2
     """
-    from quorate.schema.fencing import FenceDeviceList, FenceDeviceView
-
     session.show(
         session.fetch(FenceDeviceList, "fence") if name is None else session.fetch(FenceDeviceView, "fence", name)
     )
@@ -128,8 +129,6 @@ def create(
         --set ip=10.0.0.12 --set username=admin \
         --secret-file password=/root/ipmi-password
     """
-    from quorate.schema.fencing import NewFenceDevice
-
     request = NewFenceDevice(
         name=name,
         agent=agent,
@@ -196,8 +195,6 @@ def set_parameters(
     Example:
       quorate fence set ipmi-node2 --secret-file password=/root/ipmi-password
     """
-    from quorate.schema.fencing import FenceDeviceChange
-
     request = FenceDeviceChange(
         parameters={entry: value or None for entry, value in _parameters(parameters).items()},
         secrets=dict(read_secret_files(secrets)),
@@ -240,8 +237,6 @@ def check(session: Session, name: str) -> None:
     Example:
       quorate fence test ipmi-node2
     """
-    from quorate.schema.fencing import FenceTestResult
-
     found = session.fetch(FenceTestResult, "fence", name, "test")
     session.show(found)
     sys.exit(ExitStatus.OK if found.succeeded else ExitStatus.FAILED)
@@ -249,9 +244,6 @@ def check(session: Session, name: str) -> None:
 
 def _parameters(given: tuple[str, ...]) -> dict[str, str]:
     """Raise Refused if a parameter looks like a secret, which must not be on the command line."""
-    from quorate.model.problems import Refused, error
-    from quorate.model.security.secret_rule import is_secret_name
-
     found = parse_pairs("--set", given)
     if secrets := [name for name, value in found.items() if value and is_secret_name(name)]:
         raise Refused([error("secret_in_arguments", property=name) for name in secrets])

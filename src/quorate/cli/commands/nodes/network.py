@@ -8,6 +8,8 @@ from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
 from quorate.cli.session import Session, change_command, chosen_flag, read_command, refuse_options
 from quorate.model.cluster.topology import NETWORK_ROLES
+from quorate.schema.networks import HeartbeatPathMatrix
+from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, NetworkView
 
 
 @click.group(cls=PropertyCommandGroup)
@@ -32,9 +34,6 @@ def list_networks(session: Session, name: str | None, interfaces: bool, matrix: 
       quorate network list --interfaces "node1 - eth0"
       quorate network list --matrix
     """
-    from quorate.schema.networks import HeartbeatPathMatrix
-    from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, NetworkView
-
     if chosen_flag(interfaces=interfaces, matrix=matrix) == "matrix":
         refuse_options("with --matrix", "name")
         session.show(session.fetch(HeartbeatPathMatrix, "paths"))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from quorate.cli.commands.failover_tests.what_if import show_failure_preview
 from quorate.cli.commands.maintenance import of_node
 from quorate.cli.commands.nodes.this_machine import cleanup, join, renew_certificate, run, state
 from quorate.cli.prompts import prompt
@@ -19,6 +20,11 @@ from quorate.cli.session import (
 )
 from quorate.cli.wait_for_stop import has_node_restarted, has_node_stopped, wait_and_finish
 from quorate.model.messages.message import with_node_prefix
+from quorate.model.problems import Refused, error, quote_name
+from quorate.node.config.paths import FilePaths
+from quorate.node.hardening import is_locked
+from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest, RebuildMemberRequest, ResumeRequest
+from quorate.schema.objects import NodeList, NodeView
 
 
 @click.group(cls=PropertyCommandGroup, places={"check": "nodes.check:check"})
@@ -39,8 +45,6 @@ def list_nodes(session: Session) -> None:
     Example:
       quorate node list
     """
-    from quorate.schema.objects import NodeList
-
     session.show(session.fetch(NodeList, "nodes"))
 
 
@@ -55,8 +59,6 @@ def show(session: Session, name: str, with_defaults: bool) -> None:
     Example:
       quorate node show node2
     """
-    from quorate.schema.objects import NodeView
-
     session.show(session.fetch(NodeView, "nodes", name, query={"all": "true"} if with_defaults else None))
 
 
@@ -99,9 +101,6 @@ def resume(session: Session, name: str, failback: str, from_quarantine: bool) ->
       quorate node resume node2 --failback immediate
       quorate node resume --from-quarantine node2
     """
-    from quorate.schema.nodes import ResumeRequest
-    from quorate.schema.objects import NodeView
-
     if from_quarantine:
         refuse_options("with --from-quarantine", "failback")
         had_one = session.fetch(NodeView, "nodes", name).quarantined_until
@@ -133,8 +132,6 @@ def drain(session: Session, name: str, target: str) -> None:
     Example:
       quorate node drain node2 --wait
     """
-    from quorate.schema.nodes import DrainRequest
-
     changed = session.change("POST", "nodes", name, "drain", body=DrainRequest(target=target))
     session.finish(changed, "drained", "paused; its groups are moving away")
 
@@ -191,8 +188,6 @@ def restart(session: Session, name: str) -> None:
     Example:
       quorate node restart node2 --wait
     """
-    from quorate.schema.objects import NodeView
-
     previous = session.fetch(NodeView, "nodes", name).incarnation
     changed = session.change("POST", "nodes", name, "restart")
     if session.wait_s is not None and changed.outcome == "accepted":  # the node itself has responded
@@ -219,8 +214,6 @@ def evict(session: Session, name: str, force: bool) -> None:
     Example:
       quorate node evict node3 --wait
     """
-    from quorate.schema.nodes import EvictRequest
-
     here = _is_this_machine(name)
     changed = session.change("POST", "nodes", name, "evict", body=EvictRequest(force=force))
     if here and session.wait_s is not None and changed.outcome == "accepted":
@@ -260,8 +253,6 @@ def rebuild_member(session: Session, name: str, force: bool) -> None:
     Example:
       quorate node rebuild-member node2 --wait
     """
-    from quorate.schema.nodes import RebuildMemberRequest
-
     changed = session.change("POST", "nodes", name, "rebuild-member", body=RebuildMemberRequest(force=force))
     session.finish(changed, "its database member is rebuilt", "its database member is being rebuilt")
 
@@ -280,9 +271,6 @@ def fence(session: Session, name: str, yes: bool) -> None:
     Example:
       quorate node fence node2
     """
-    from quorate.cli.commands.failover_tests.what_if import show_failure_preview
-    from quorate.model.problems import Refused, error, quote_name
-
     found = session.change("POST", "nodes", name, "fence", preview=True)
     if session.preview or not (yes or session.as_json):
         show_failure_preview(session, "node-loss", found.name)
@@ -314,9 +302,6 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
     Example:
       quorate node confirm-off node2
     """
-    from quorate.schema.nodes import ConfirmPowerOffRequest
-    from quorate.schema.objects import NodeView
-
     found = session.fetch(NodeView, "nodes", name)
     known = yes or session.preview
     again = (
@@ -328,16 +313,11 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
 
 def _is_evicted() -> bool:
     """Check the state directory, because after an eviction no daemon is left to respond."""
-    from quorate.node.config.paths import FilePaths
-    from quorate.node.hardening import is_locked
-
     file_paths = FilePaths.from_environment()
     return not file_paths.identity.exists() and not is_locked(file_paths.sentinel_lock)
 
 
 def _local_node_name() -> str:
-    from quorate.model.problems import Refused, error
-    from quorate.node.config.paths import FilePaths
     from quorate.node.setup.local_status import local_state
 
     here = local_state(FilePaths.from_environment())
@@ -347,7 +327,6 @@ def _local_node_name() -> str:
 
 
 def _is_this_machine(name: str) -> bool:
-    from quorate.node.config.paths import FilePaths
     from quorate.node.setup.local_status import local_state
 
     here = local_state(FilePaths.from_environment())

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from quorate.adapters.process.init_process import PERL_PATH
 from quorate.cli.commands.cluster.create_cluster import (
     node_name_option,
     parse_number_pairs,
@@ -19,11 +20,16 @@ from quorate.cli.commands.cluster.create_cluster import (
 from quorate.cli.secret_files import read_join_token, token_options
 from quorate.cli.session import Session, local_command, parse_pairs, print_problem, reject_empty
 from quorate.cli.terminal import echo
+from quorate.files.path_permissions import writable_file_problem
+from quorate.model.cluster.enrolment import EnrolmentRequest, EnrolmentResponse
 from quorate.model.messages.message import with_node_prefix
+from quorate.model.problems import Refused, error
+from quorate.node.config.identity import load_identity, load_saved_cluster
+from quorate.node.config.paths import FilePaths
+from quorate.node.config.settings import load
 from quorate.runtime.command_lines import python_module_argv, start_command_hint
 
 if TYPE_CHECKING:
-    from quorate.model.cluster.enrolment import EnrolmentRequest, EnrolmentResponse
     from quorate.wire.join_token import JoinToken
 
 
@@ -70,7 +76,6 @@ def join(
     from importlib import metadata
 
     from quorate.client.joining import enroll_with_retry
-    from quorate.node.config.paths import FilePaths
     from quorate.node.setup.join import JoinOptions, join_cluster
     from quorate.node.validation.facts import reachable_cidrs
 
@@ -141,13 +146,7 @@ def _check_installation(root: Path) -> dict[str, str]:
 
     Raise Refused if the daemon would reject them, because the sentinel would only restart it forever.
     """
-    from quorate.adapters.process.init_process import PERL_PATH
-    from quorate.files.path_permissions import writable_file_problem
-    from quorate.model.problems import Refused, error
-    from quorate.node.config.identity import load_identity, load_saved_cluster
     from quorate.node.config.integrity import check_files
-    from quorate.node.config.paths import FilePaths
-    from quorate.node.config.settings import load
     from quorate.node.etcd.release_check import ETCD_VERSION_ENV_VAR, check_etcd_of_node
 
     file_paths = FilePaths(root)
@@ -181,7 +180,6 @@ def renew_certificate(session: Session) -> None:
     Example:
       quorate node renew-certificate
     """
-    from quorate.node.config.paths import FilePaths
     from quorate.node.keys.local_certificate import renew_certificate
 
     reason = renew_certificate(FilePaths.from_environment(), always=True)
@@ -202,7 +200,6 @@ def state(session: Session) -> None:
     Example:
       quorate node state
     """
-    from quorate.node.config.paths import FilePaths
     from quorate.node.setup.local_status import local_state
 
     found = local_state(FilePaths.from_environment())
@@ -230,7 +227,6 @@ def cleanup(session: Session, yes: bool) -> None:
     Example:
       quorate node cleanup --yes
     """
-    from quorate.node.config.paths import FilePaths
     from quorate.node.setup.local_status import blocked_unit_warnings, clean_up_node_state
 
     kept = clean_up_node_state(FilePaths.from_environment(), force=yes)

@@ -25,12 +25,25 @@ from quorate.cli.remote_hosts import (
 )
 from quorate.cli.session import Session, read_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_file_content
+from quorate.client.endpoints import find_endpoints
+from quorate.client.errors import NoConnection
+from quorate.core.validation.measurements import Measurements
+from quorate.core.validation.report import build_report
+from quorate.files.paths import locate_file, write_file
+from quorate.model.problems import Refused, error
 from quorate.model.text.formatting import pluralize
+from quorate.node.config.paths import FilePaths
+from quorate.node.config.settings import load
+from quorate.node.validation.joining import RunningCluster
+from quorate.output.validation import validation_page
 from quorate.runtime.command_lines import python_module_argv
+from quorate.schema.objects import ClusterStatus
+from quorate.schema.probes import JoinValidationRequest, JoinValidationResponse
+from quorate.schema.quorum import QuorumView
+from quorate.schema.validation import ValidationReport
+from quorate.wire.probe_permit import MAC_KEY_BYTES, NONCE_BYTES, create_permit
 
 if TYPE_CHECKING:
-    from quorate.core.validation.measurements import Measurements
-    from quorate.node.validation.joining import RunningCluster
     from quorate.node.validation.session import ValidationSession
 
 DEFAULT_RENDEZVOUS_PORT: Final = 7404
@@ -104,12 +117,7 @@ def validate(
       quorate validate root@n1 root@n2 root@n3
       quorate validate --join root@n4
     """
-    from quorate.core.validation.report import build_report
-    from quorate.model.problems import Refused, error
-    from quorate.node.config.paths import FilePaths
     from quorate.node.validation.responder import run_responder_on_pipes
-    from quorate.output.validation import validation_page
-    from quorate.schema.validation import ValidationReport
 
     if answer:
         asyncio.run(run_responder_on_pipes(FilePaths.from_environment(), storage, sys.stdin.buffer, sys.stdout.buffer))
@@ -139,7 +147,6 @@ def validate(
         refuse_options("in a running cluster", "storage")
         report = session.fetch(ValidationReport, "validation")
     if html:
-        from quorate.files.paths import locate_file, write_file
         from quorate.web.validation_report import report_as_html
 
         try:
@@ -163,9 +170,6 @@ def validate(
 
 def _has_endpoints(endpoint: str) -> bool:
     """Raise NoConnection if it is ambiguous which cluster is meant."""
-    from quorate.client.endpoints import find_endpoints
-    from quorate.client.errors import NoConnection
-
     try:
         return bool(find_endpoints(endpoint))
     except NoConnection as failure:
@@ -176,15 +180,6 @@ def _has_endpoints(endpoint: str) -> bool:
 
 def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[RunningCluster, tuple[str, ...]]:
     """Also return the paths that a new machine must reach: those in `storage`, and the quorum storage."""
-    from quorate.model.problems import Refused, error
-    from quorate.node.config.paths import FilePaths
-    from quorate.node.validation.joining import RunningCluster
-    from quorate.schema.objects import ClusterStatus
-    from quorate.schema.probes import JoinValidationRequest, JoinValidationResponse
-    from quorate.schema.quorum import QuorumView
-    from quorate.schema.validation import ValidationReport
-    from quorate.wire.probe_permit import MAC_KEY_BYTES, NONCE_BYTES, create_permit
-
     file_paths = FilePaths.from_environment()
     try:
         key = file_paths.heartbeat_key.read_bytes()[:MAC_KEY_BYTES]
@@ -212,8 +207,6 @@ async def _wait_for(
 
     On a node, the console's port is in use. So listen on the TCP port with the number of the UDP heartbeat port.
     """
-    from quorate.node.config.paths import FilePaths
-    from quorate.node.config.settings import load
     from quorate.node.validation.facts import reachable_addresses
     from quorate.node.validation.initiator import measure_machines
     from quorate.node.validation.rendezvous import wait_for_machines
@@ -242,8 +235,6 @@ async def _ready(conversation: ValidationSession) -> ValidationSession:
 
 
 async def _join_validation(word: str, storage: tuple[str, ...]) -> None:
-    from quorate.model.problems import Refused, error
-    from quorate.node.config.paths import FilePaths
     from quorate.node.validation.rendezvous import connect_to_initiator
     from quorate.node.validation.responder import run_responder
     from quorate.wire.join_token import BadToken, decode_token

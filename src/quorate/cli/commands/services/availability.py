@@ -5,6 +5,8 @@ from __future__ import annotations
 import click
 
 from quorate.cli.session import Session, read_command, reject_empty
+from quorate.output.availability import availability_page
+from quorate.schema.availability import AvailabilityList
 
 
 @click.command()
@@ -26,8 +28,5 @@ def availability(session: Session, month: str) -> None:
     Example:
       quorate group availability --month 2026-12
     """
-    from quorate.output.availability import availability_page
-    from quorate.schema.availability import AvailabilityList
-
     query = {"month": month} if month else None
     session.show(session.fetch(AvailabilityList, "availability", query=query), availability_page)

@@ -6,6 +6,8 @@ import click
 
 from quorate.cli.session import Session, change_command, chosen_flag, refuse_options, require_argument
 from quorate.cli.terminal import print_page
+from quorate.output.page import Page, Section, Table
+from quorate.schema.resources import CheckpointList, NewCheckpoint
 
 
 @click.command()
@@ -29,8 +31,6 @@ def checkpoints(session: Session, resource: str, path: str | None, add: bool, re
       quorate resource checkpoints site
       quorate resource checkpoints --add site /srv/site/state
     """
-    from quorate.schema.resources import CheckpointList, NewCheckpoint
-
     if chosen_flag(add=add, remove=remove) == "add":
         body = NewCheckpoint(path=require_argument(path, "PATH"), secret=secret)
         session.finish(session.change("POST", "resources", resource, "checkpoints", body=body), "checkpoint added")
@@ -44,8 +44,6 @@ def checkpoints(session: Session, resource: str, path: str | None, add: bool, re
     found = session.fetch(CheckpointList, "resources", resource, "checkpoints")
     if session.as_json:
         return session.print_json(found)
-    from quorate.output.page import Page, Section, Table
-
     rows = tuple(
         (
             point.path,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 import click
 
@@ -18,10 +18,15 @@ from quorate.cli.session import (
     require_argument,
 )
 from quorate.cli.terminal import echo, echo_file_content
+from quorate.output.dependency_graph import dependency_graph
 from quorate.output.page import Page, Section, Table
-
-if TYPE_CHECKING:
-    from quorate.schema.dependencies import DependencyView, GroupDependencies, OfflineImpactView
+from quorate.schema.dependencies import (
+    DependencyRequest,
+    DependencyResponse,
+    DependencyView,
+    GroupDependencies,
+    OfflineImpactView,
+)
 
 
 @click.command("depends-on")
@@ -40,8 +45,6 @@ def depends_on(session: Session, name: str, provider: str, remove: bool) -> None
       quorate resource depends-on site addr
       quorate resource depends-on --remove site addr
     """
-    from quorate.schema.dependencies import DependencyRequest
-
     verb, done = ("remove-dependency", "no longer") if remove else ("add-dependency", "now")
     changed = session.change("POST", "resources", name, verb, body=DependencyRequest(on=provider))
     session.finish(changed, f"{done} depends on {provider}")
@@ -69,8 +72,6 @@ def dependencies(
       quorate resource dependencies --impact addr
       quorate resource dependencies --check site addr
     """
-    from quorate.schema.dependencies import DependencyView, GroupDependencies, OfflineImpactView
-
     chosen_flag(check=check, impact=impact, group=group, dot=dot and not group)
     if check:
         _check(session, name, require_argument(provider, "PROVIDER"))
@@ -93,8 +94,6 @@ def dependencies(
 
 
 def _check(session: Session, name: str, provider: str) -> NoReturn:
-    from quorate.schema.dependencies import DependencyResponse
-
     found = session.fetch(DependencyResponse, "resources", name, "can-depend", query={"on": provider})
     if session.as_json:
         session.print_json(found)
@@ -106,8 +105,6 @@ def _check(session: Session, name: str, provider: str) -> NoReturn:
 
 
 def _print_graph(found: GroupDependencies, about: str = "") -> None:
-    from quorate.output.dependency_graph import dependency_graph
-
     refuse_options("with --dot", "as_json")
     echo_file_content(dependency_graph(found, about))
 

@@ -16,6 +16,11 @@ from quorate.cli.session import (
     reject_empty,
     split_names,
 )
+from quorate.model.common_properties import GROUP_SCHEMA, find_common_property
+from quorate.model.problems import Refused, error
+from quorate.schema.group_sets import GroupDependencyRequest
+from quorate.schema.groups import MoveRequest, NewGroup
+from quorate.schema.objects import GroupList, GroupView
 
 
 @click.group(cls=PropertyCommandGroup, places={"availability": "services.availability:availability"})
@@ -72,9 +77,6 @@ def create(
       quorate group create web --preferred node1,node2 --failback immediate
       quorate group create proxy --instances all
     """
-    from quorate.model.common_properties import GROUP_SCHEMA, find_common_property
-    from quorate.schema.groups import NewGroup
-
     properties += (f"instances={instances}",) if instances is not None else ()
     request = NewGroup(
         name=name,
@@ -222,8 +224,6 @@ def move(
       quorate group move web --to node3 --wait
       quorate group move --cancel web
     """
-    from quorate.schema.groups import MoveRequest
-
     if cancel:
         refuse_options("with --cancel", "to", "return_on_error", "queue", "ignore_locked")
         session.finish(session.change("POST", "groups", name, "cancel-move"), "the move is cancelled")
@@ -250,8 +250,6 @@ def depends_on(session: Session, name: str, expression: str) -> None:
     Example:
       quorate group depends-on web db
     """
-    from quorate.schema.group_sets import GroupDependencyRequest
-
     request = GroupDependencyRequest(depends_on=expression)
     session.finish(session.change("PUT", "groups", name, "dependency", body=request), "changed")
 
@@ -281,8 +279,6 @@ def delete(session: Session, name: str, force: bool, stops: bool, yes: bool, ign
         refuse_options("without --stop", "yes", "ignore_locked")
         session.finish(session.change("DELETE", "groups", name, with_resources=force), "deleted")
     if not yes and not session.preview:
-        from quorate.model.problems import Refused, error
-
         raise Refused([error("group_deletion_not_confirmed", group=name)])
     session.wait_s = session.timeout_s
     session.finish(session.change("POST", "groups", name, "destroy", ignore_locked=ignore_locked), "destroyed")
@@ -301,8 +297,6 @@ def list_groups(session: Session, text: str) -> None:
       quorate group list
       quorate group list shop
     """
-    from quorate.schema.objects import GroupList
-
     session.show(session.fetch(GroupList, "groups", query={"text": text} if text else None))
 
 
@@ -319,6 +313,4 @@ def show(session: Session, name: str, with_defaults: bool) -> None:
     Example:
       quorate group show web
     """
-    from quorate.schema.objects import GroupView
-
     session.show(session.fetch(GroupView, "groups", name, query={"all": "true"} if with_defaults else None))

@@ -11,6 +11,8 @@ from quorate.cli.session import (
     ignore_locked_option,
     read_command,
 )
+from quorate.schema.objects import ResourceList, ResourceView
+from quorate.schema.resources import MoveResourceRequest
 
 LAZY_SUBCOMMANDS = {
     "create": "services.resource_definition:create",
@@ -140,8 +142,6 @@ def move_to_group(session: Session, name: str, group: str) -> None:
     Example:
       quorate resource move-to-group site shop
     """
-    from quorate.schema.resources import MoveResourceRequest
-
     changed = session.change("POST", "resources", name, "group", body=MoveResourceRequest(group=group))
     session.finish(changed, f"is now in group {group}")
 
@@ -159,8 +159,6 @@ def list_resources(session: Session, text: str) -> None:
       quorate resource list
       quorate resource list shop
     """
-    from quorate.schema.objects import ResourceList
-
     session.show(session.fetch(ResourceList, "resources", query={"text": text} if text else None))
 
 
@@ -178,6 +176,4 @@ def show(session: Session, name: str, with_defaults: bool) -> None:
     Example:
       quorate resource show web/site
     """
-    from quorate.schema.objects import ResourceView
-
     session.show(session.fetch(ResourceView, "resources", name, query={"all": "true"} if with_defaults else None))

@@ -6,8 +6,6 @@ a resource type are set with `--set`.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import click
 
 from quorate.cli.lease_prompt import prompt_for_lease
@@ -29,10 +27,12 @@ from quorate.cli.session import (
     reject_empty,
     split_names,
 )
+from quorate.model.problems import Problem
+from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
-
-if TYPE_CHECKING:
-    from quorate.model.problems import Problem
+from quorate.schema.objects import ResourceView
+from quorate.schema.preflight import ResourcePreflightRequest, preflight_request
+from quorate.schema.resources import CopyRequest, NewResource, ResourceChange
 
 
 @click.command(cls=PropertyCommand)
@@ -102,9 +102,6 @@ def create(
       quorate resource create site --group web --type generic_application \
         --set command_line=/usr/local/bin/site --set user=www-data
     """
-    from quorate.schema.preflight import preflight_request
-    from quorate.schema.resources import NewResource
-
     private, shared = parse_resource_properties(
         properties, secrets, common, property_lookup_for_type(session, type_name)
     )
@@ -184,11 +181,6 @@ def set_properties(
     Example:
       quorate resource set site --restart-threshold 5 --possible-owner node1,node2
     """
-    from quorate.model.resources.node_overrides import override_property_name
-    from quorate.schema.objects import ResourceView
-    from quorate.schema.preflight import ResourcePreflightRequest
-    from quorate.schema.resources import ResourceChange
-
     named = tuple(entry for owner in owners for entry in split_names(owner))
     order = tuple(entry for names in after for entry in split_names(names))
     current = session.fetch(ResourceView, "resources", name)
@@ -272,8 +264,6 @@ def copy(
     Example:
       quorate resource copy site site2 --set user=www-data
     """
-    from quorate.schema.resources import CopyRequest
-
     request = CopyRequest(
         name=new_name,
         group=group,

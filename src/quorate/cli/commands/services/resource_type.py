@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import signal
 import sys
+from pathlib import Path
 
 import click
 
@@ -12,6 +13,10 @@ from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import parse_properties, read_secret_properties
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import Session, change_command, local_command, read_command, reject_empty
+from quorate.cli.terminal import echo
+from quorate.model.problems import Refused, error, quote_name
+from quorate.model.resources.resource_type import resolve_properties
+from quorate.schema.resource_types import RegisterTypeRequest, TypeCheck, TypeCheckResult, TypeList, TypeView
 
 
 @click.group("type", cls=PropertyCommandGroup)
@@ -31,8 +36,6 @@ def list_types(session: Session, text: str) -> None:
     Example:
       quorate resource type list nginx
     """
-    from quorate.schema.resource_types import TypeList
-
     session.show(session.fetch(TypeList, "resource-types", query={"text": text} if text else None))
 
 
@@ -48,8 +51,6 @@ def show_type(session: Session, name: str) -> None:
     Example:
       quorate resource type show generic_application
     """
-    from quorate.schema.resource_types import TypeView
-
     session.show(session.fetch(TypeView, "resource-types", name))
 
 
@@ -67,11 +68,8 @@ def register_type(session: Session, file: str) -> None:
     Example:
       quorate resource type register ./static_site.py
     """
-    from pathlib import Path
 
-    from quorate.model.problems import Refused, error, quote_name
     from quorate.model.resources.registered_type import MAX_TYPE_CODE_BYTES
-    from quorate.schema.resource_types import RegisterTypeRequest
 
     path = Path(file)
     if path.suffix != ".py":
@@ -169,14 +167,9 @@ def check_type(
       sudo quorate resource type check ./my_database.py --lab --write ./write.sh --read ./read.sh
     """
     import asyncio
-    from pathlib import Path
 
-    from quorate.cli.terminal import echo
-    from quorate.model.problems import Refused, error, quote_name
-    from quorate.model.resources.resource_type import resolve_properties
     from quorate.resources import UnknownType, built_in_name, find_type
     from quorate.resources.loading.custom_types import TypeLoadError, find_type_file, load_type_from
-    from quorate.schema.resource_types import TypeCheck, TypeCheckResult
     from quorate.sdk.testing import BLOCKING_TIMEOUT_S, EventLoopBlocked, abort_if_blocked, run_checks
 
     is_file = "/" in name or name.endswith(".py")

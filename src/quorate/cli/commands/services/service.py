@@ -5,13 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from shlex import quote
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import click
 
 from quorate.cli.lease_prompt import prompt_for_lease
+from quorate.cli.preflight import run_preflight, with_preflight_warnings
 from quorate.cli.prompts import prompt
+from quorate.cli.property_values import read_secret_properties
 from quorate.cli.remote_hosts import echo_step
+from quorate.cli.resource_settings import parse_resource_properties, property_lookup_for_type
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import (
     Session,
@@ -24,13 +27,27 @@ from quorate.cli.session import (
     split_names,
 )
 from quorate.cli.terminal import echo
+from quorate.model.base import replace
 from quorate.model.old_names import current_property_name
-
-if TYPE_CHECKING:
-    from quorate.model.problems import Problem
-    from quorate.output.service_templates import ServiceTemplate
-    from quorate.schema.objects import GroupView, ResourceView
-    from quorate.schema.resources import NewResource
+from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
+from quorate.model.resources.resource_type import resolve_properties
+from quorate.output.instances import location_text
+from quorate.output.property_value import value_text
+from quorate.output.service_templates import (
+    CLOUD_RESOURCE_NAME,
+    NODE_FIELD_PREFIX,
+    REPLICATED_DISK_RESOURCE_NAME,
+    SERVER_RESOURCE_NAME,
+    SERVICE_TEMPLATES,
+    ServiceTemplate,
+    service_creation_requests,
+    virtual_ip_group_name,
+)
+from quorate.schema.changes import BatchRequest
+from quorate.schema.objects import ClusterStatus, GroupList, GroupView, ResourceView
+from quorate.schema.preflight import preflight_request
+from quorate.schema.resources import NewResource
 
 TEMPLATE_OPTIONS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
 """The options that choose a service template. Without one, the group has only a disk, an address, or both."""
@@ -118,18 +135,6 @@ def add(
       quorate add web --unit nginx --address 192.0.2.10/24
       quorate add db --postgresql --address 192.0.2.11/24
     """
-    from quorate.cli.preflight import run_preflight, with_preflight_warnings
-    from quorate.model.base import replace
-    from quorate.model.problems import Refused
-    from quorate.output.service_templates import (
-        NODE_FIELD_PREFIX,
-        REPLICATED_DISK_RESOURCE_NAME,
-        service_creation_requests,
-        virtual_ip_group_name,
-    )
-    from quorate.schema.changes import BatchRequest
-    from quorate.schema.preflight import preflight_request
-
     template, answers = _select_template(
         {f"--{key.replace('_', '-')}": value for key, value in options.items() if value}
     )
@@ -178,9 +183,6 @@ def add(
 
 def _select_template(given: Mapping[str, str | bool]) -> tuple[ServiceTemplate, dict[str, str]]:
     """Return the service template that the options select, and their values by field. Raise Refused."""
-    from quorate.model.problems import Refused, error
-    from quorate.output.service_templates import SERVICE_TEMPLATES
-
     chosen = [kind for kind in TEMPLATE_OPTIONS if f"--{kind}" in given]
     chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
     if len(chosen) != 1:
@@ -213,11 +215,6 @@ def _with_properties(
     session: Session, resources: tuple[NewResource, ...], properties: tuple[str, ...], secrets: tuple[str, ...]
 ) -> tuple[NewResource, ...]:
     """Apply the properties to the server resource or, without one, to the disk."""
-    from quorate.cli.property_values import read_secret_properties
-    from quorate.cli.resource_settings import parse_resource_properties, property_lookup_for_type
-    from quorate.model.base import replace
-    from quorate.output.service_templates import CLOUD_RESOURCE_NAME, SERVER_RESOURCE_NAME
-
     token = tuple(word for word in secrets if word.startswith("token="))
     if token and (cloud := next((one for one in resources if one.name == CLOUD_RESOURCE_NAME), None)):
         with_token = replace(cloud, properties=cloud.properties | read_secret_properties(token, lambda _: None))
@@ -238,10 +235,6 @@ def _with_properties(
 
 def _configure_replicated_disk(session: Session, disk: NewResource, properties: tuple[str, ...]) -> NewResource:
     """Apply the properties to the replicated disk. Its nodes default to all, which suits a two-node cluster."""
-    from quorate.cli.resource_settings import parse_resource_properties, property_lookup_for_type
-    from quorate.model.base import replace
-    from quorate.schema.objects import ClusterStatus
-
     private, _ = parse_resource_properties(properties, (), {}, property_lookup_for_type(session, disk.type))
     owners = disk.possible_owners or tuple(node.name for node in session.fetch(ClusterStatus, "cluster").nodes)
     return replace(disk, properties=disk.properties | private, possible_owners=owners)
@@ -249,17 +242,11 @@ def _configure_replicated_disk(session: Session, disk: NewResource, properties: 
 
 def _with_resource_location(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
     """Make a problem's location name the resource instead of its index in the batch."""
-    from quorate.model.base import replace
-
     names = {str(number): one.name for number, one in enumerate(resources, len({one.group for one in resources}))}
     return replace(problem, where=re.sub(r"^changes\.(\d+)", lambda found: names.get(found[1], "group"), problem.where))
 
 
 def _print_next_steps(session: Session, name: str, front: str, address: str, *, is_started: bool) -> None:
-    from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
-    from quorate.output.instances import location_text
-    from quorate.schema.objects import ClusterStatus, GroupView
-
     group = session.fetch(GroupView, "groups", name)
     owner = group.owner or session.fetch(GroupView, "groups", front).owner
     place = f"{name} runs on {location_text(group)}" + (f", at {address.partition('/')[0]}" if address else "")
@@ -281,7 +268,6 @@ def _print_next_steps(session: Session, name: str, front: str, address: str, *, 
 
 
 def _psql_login_command(database: ResourceView) -> str:
-    from quorate.model.resources.resource_type import resolve_properties
     from quorate.resources.postgresql.config.manifest import MANIFEST
 
     values = resolve_properties(MANIFEST, database.properties)
@@ -307,10 +293,6 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
       quorate remove web
       quorate remove db --dry-run
     """
-    from quorate.model.base import replace
-    from quorate.model.problems import Refused, error, warning
-    from quorate.schema.objects import GroupList, GroupView
-
     group = session.fetch(GroupView, "groups", name)
     fronts = [
         one
@@ -338,9 +320,6 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
 
 
 def _data_locations(session: Session, group: GroupView) -> Iterator[str]:
-    from quorate.output.property_value import value_text
-    from quorate.schema.objects import ResourceView
-
     for resource in group.resources:
         for one in session.fetch(ResourceView, "resources", resource.id, query={"all": "true"}).settings:
             if one.value and one.name.partition("@")[0] in DATA_LOCATION_PROPERTIES:
