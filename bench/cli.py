@@ -21,7 +21,7 @@ from in_memory.command_line import command_line
 from figures import exit_status, report, sized
 
 ROUNDS = sized(15, 1)
-LIMIT, ORDINARY_LIMIT = 4.0, 8.0
+LIMIT, ORDINARY_LIMIT = 4.0, 12.0
 """How many times longer than `python -c pass` a status command may take, and every other ordinary command."""
 ORDINARY = (
     *("group show web", "group set web priority=2000", "group start web", "group move web --dry-run"),

@@ -99,7 +99,7 @@ def main() -> None:
         time.sleep(CALMING_S)
         profile, roles = options.profile, processes_by_role(processes(scenario, "node3")[0])
         percent = cpu_percents({**roles, **{n: processes(scenario, n)[0] for n in NODES}}, options.seconds)
-        for role in ("etcd", "sentinel", "service"):
+        for role in ("etcd", "sentinel", "daemon"):
             report(f"node3 (idle) [{profile}]: processor time of {role}", percent[role], "% of a core")
         with bare_heartbeats.running(PROFILES[profile].heartbeat_s) as bare:
             floor = cpu_percent(bare, options.seconds) / len(bare)

@@ -158,7 +158,7 @@ class Bench:
         found = []
         for _ in range(min(self.runs, 5)):
             owner = self.scenario.owner().name
-            found.append(self.probe(lambda o=owner: self.scenario.lab.kill(o, ["service"]), settle_s=2.5, online=False))  # type: ignore[misc]
+            found.append(self.probe(lambda o=owner: self.scenario.lab.kill(o, ["daemon"]), settle_s=2.5, online=False))  # type: ignore[misc]
             time.sleep(BACKOFF_RESET_AFTER_S)  # a service that is killed often is restarted later each time
         return found
 

@@ -44,7 +44,7 @@ from quorate.runtime.clock import boot_time_s
 
 LAB: Final = "drills"
 KINDS: Final = ("owner", "coordinator", "third")
-OF_EVERY_NODE: Final = ("sentinel", "service", "host", "etcd")
+OF_EVERY_NODE: Final = ("sentinel", "daemon", "host", "etcd")
 OF_THE_STORAGE: Final = ("storage", "quorum")
 SLACK_MS: Final = 1000.0
 """Time in addition to the takeover bound: for commits, the start of the web server, and a machine that runs
@@ -100,7 +100,7 @@ def allowed_ms(kind: str, hurt: Sequence[Hurt], bound_ms: float, hang_ms: float)
     if any(role == "sentinel" for role, _ in hurt):
         return bound_ms + SLACK_MS
     if ("host", "kill") in hurt:
-        return START_MS + (hang_ms if ("service", "stop") in hurt else 0.0)
+        return START_MS + (hang_ms if ("daemon", "stop") in hurt else 0.0)
     return outages.OUTAGE_THRESHOLD_MS
 
 

@@ -10,8 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.adapters.scsi.disks import DiskNotReservable, multipath_paths
-from quorate.adapters.scsi.multipathd import MultipathdClient
+from quorate.adapters.scsi.disks import DiskNotReservable, MultipathdClient, multipath_paths
 
 TIMEOUT_S = 60.0
 

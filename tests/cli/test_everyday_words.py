@@ -9,8 +9,8 @@ from click.testing import CliRunner
 from command_tree import COMMANDS
 from in_memory.command_line import CommandLine
 
+from quorate.cli.failures import EQUIVALENT_COMMANDS
 from quorate.cli.main import main
-from quorate.cli.suggestions import EQUIVALENT_COMMANDS
 from quorate.core.membership.quarantine import quarantine_threshold
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord, NodeFailureHistory
@@ -111,7 +111,7 @@ def test_suggestions_lead_from_commands_that_do_not_exist_to_those_that_do() -> 
 
 
 def test_no_option_has_a_unit_in_its_name() -> None:
-    """Options take `5s` or `2GiB`, through `cli.quantities.Amount`."""
+    """Options take `5s` or `2GiB`, through `cli.quantities.QuantityType`."""
     shown = (one for command in COMMANDS.values() for one in command.params if not getattr(one, "hidden", False))
     assert [name for one in shown for name in one.opts if name.endswith(("-s", "-ms", "-mb", "-hours", "-days"))] == []
 

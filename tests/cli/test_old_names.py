@@ -1,9 +1,11 @@
-"""The commands and options of 1.1.0 still work, with one warning. Help and completion do not show them."""
+"""The commands, options and properties of 1.1.0 still work, with a warning. Help and completion do not show them."""
 
 from __future__ import annotations
 
+import json
 import re
 import shlex
+from pathlib import Path
 
 import click
 import pytest
@@ -15,7 +17,16 @@ from pages.promised_names import leaf_of, promised
 
 from quorate.cli.deprecated_names import replace_deprecated_names
 from quorate.cli.main import main
+from quorate.core.alerts.cluster_alerts import passes_filters
 from quorate.model import old_names
+from quorate.model.base import decode, encode, replace
+from quorate.model.messages.catalogue import is_known_code
+from quorate.model.monitoring.alerts import AlertReceiver
+from quorate.model.resources.node_check import PreflightRequest
+from quorate.model.resources.probation import settings_digest
+from quorate.model.resources.workload import ResourceSpec
+from quorate.node.daemon.host_connection import ResourceContext, build_open_message
+from quorate.resources import find_manifest
 
 OF_RELEASES = {place[8:]: options for place, options in promised().items() if place.startswith("quorate ")}
 
@@ -109,3 +120,79 @@ def test_old_commands_have_their_effect_and_warn_only_on_standard_error(line: Co
         assert (result.exit_code, result.stderr.count("deprecated]")) == (0, 1), result.output
         assert expected in result.stdout, words
         assert "deprecated" not in result.stdout
+
+
+RENAMED_TYPES = [owner.removeprefix("type ") for owner in old_names.PROPERTIES if owner.startswith("type ")]
+OLD_FILE = """
+cluster: {backup_folder: /srv/backups}
+alert_receivers:
+  ops: {way: mail, target: ops@example.com}
+groups:
+  front: {needs_copy_of: [dns], suspend_limit_s: 7}
+  dns:
+    copies: all
+    resources:
+      address: {type: IP Address, properties: {address: 192.0.2.53, way: routed}}
+"""
+
+
+@pytest.mark.parametrize("type_name", RENAMED_TYPES)
+def test_records_and_messages_have_the_property_names_of_1_x(type_name: str) -> None:
+    """With a new name, a node with 1.x would use the default, for example another data directory."""
+    names = old_names.PROPERTIES[f"type {type_name}"]
+    old = {f"{name}{node}": name for name in names for node in ("", "@2")}
+    new = {f"{names[name]}{node}": name for name in names for node in ("", "@2")}
+    assert {*names.values()} <= {one.name for one in find_manifest(type_name).properties}
+    stored = {"id": "r", "name": "r", "type": type_name, "group": "g", "properties": old}
+    spec = decode(json.dumps(stored).encode(), ResourceSpec)
+    assert spec.properties == new
+    assert replace(spec, stored_properties=new) == spec
+    for value in (spec, PreflightRequest(type=type_name, stored_properties=new)):
+        assert json.loads(encode(value))["properties"] == old
+    assert json.loads(encode(build_open_message(spec, ResourceContext())))["properties"].keys() == names.keys()
+
+
+def test_resource_that_was_online_with_1_x_needs_no_new_probation() -> None:
+    spec = ResourceSpec(id="r", name="r", type="redis", group="g", stored_properties={"data_directory": "/srv/a"})
+    assert settings_digest(spec) == "d9b68bd278a09c08", "the digest that 1.1.0 computes"
+
+
+def test_old_property_names_have_their_effect_and_warn(line: CommandLine) -> None:
+    address = "--type ip_address address=192.0.2.9"
+    for words, new in {
+        "cluster set backup_folder=/srv/backups": "backup_directory",
+        "group create a suspend_limit_s=7": "suspend_timeout_s",
+        "group set a suspend_limit_s=8s": "suspend_timeout_s",
+        "group set a suspend_limit_s=8": "suspend_timeout_s",
+        f"resource create one --group a {address} probe_limit_ms=200": "probe_timeout_ms",
+        "resource set one probe_limit_ms@node2=1s": "probe_timeout_ms@node2",
+        "resource set one probe_limit_ms@node2=1000": "probe_timeout_ms@node2",
+        "config set resource/one probe_limit_ms=300": "probe_timeout_ms",
+        "add web --program /bin/true user=root working_folder=/srv --no-start": "working_directory",
+    }.items():
+        result = invoke(line, words)
+        assert (result.exit_code, result.stderr.count("[name_deprecated")) == (0, 1), result.output
+        assert f"use `{new}` instead" in result.stderr
+    exported = line.run("config", "export")
+    for text in ("backup_directory: /srv/backups", "suspend_timeout_s: 8", "@node2: 1", "working_directory: /srv"):
+        assert text in exported
+    assert "given twice" in line.run("group", "set", "a", "copies=2", "instances=3", status=2)
+    assert "properties.probe_timeout_ms" in line.run("history", "diff", "--since", "1", "--json")
+
+
+def test_file_with_old_names_applies_with_a_warning_for_each(line: CommandLine, tmp_path: Path) -> None:
+    (file := tmp_path / "cluster.yaml").write_text(OLD_FILE)
+    result = invoke(line, f"apply -f {file}")
+    assert (result.exit_code, result.stderr.count("[name_deprecated")) == (0, 6), result.output
+    assert "line 8" in result.stderr
+    exported = line.run("config", "export")
+    for text in ("backup_directory", "mode: mail", "needs_instance_of", "instances: all", "mode: routed"):
+        assert text in exported
+    line.run("diff", "-f", str(file))
+
+
+@pytest.mark.parametrize(("old", "new"), old_names.ALERT_KINDS.items())
+def test_receiver_that_filters_by_an_old_code_still_gets_its_alerts(old: str, new: str) -> None:
+    assert is_known_code(new)
+    assert passes_filters(AlertReceiver(name="ops", mode="mail", kinds=(old,)), new, "error")
+    assert not passes_filters(AlertReceiver(name="ops", mode="mail", kinds=(old,)), "node_down", "error")

@@ -94,7 +94,7 @@ class GroupStage(Stage):
         return self.settle()
 
     def group(self, name: str, rest: str = "") -> Iterable[str]:
-        """`on NODE_SCHEMA` names the first owner. `offline` leaves the group offline. Properties are NAME=VALUE.
+        """`on NODE` names the first owner. `offline` leaves the group offline. Properties are NAME=VALUE.
 
         `with A,B` names the resources, of which each depends on the one before.
         """

@@ -252,7 +252,9 @@ class ReaderStage(GroupStage):
     def gets_setting(self, name: str, setting: str, value: str) -> Iterable[str]:
         """A resource that runs keeps the old value, as its host reports."""
         spec = self.view.resources[name].record
-        self.cluster.put(keys.SPEC_RESOURCE + name, replace(spec, stored_properties={**spec.properties, setting: value}))
+        self.cluster.put(
+            keys.SPEC_RESOURCE + name, replace(spec, stored_properties={**spec.properties, setting: value})
+        )
         if self._runs(name):
             self.cluster.flags[name] = ResourceFlags(waiting_properties=(setting,))
             self.cluster.reports(name, "online", "")

@@ -17,11 +17,11 @@ LIMITS: Final = (
     "api.handlers.preflight_handlers.REMAINING_RESPONSES_TIMEOUT_S",
     "api.listeners.identity.UNAUTHENTICATED_TIMEOUT_S",
     "api.listeners.unauthenticated.HANDSHAKE_TIMEOUT_S",
-    "cli.node_checks.PREFLIGHT_TIMEOUT_S",
+    "cli.preflight.PREFLIGHT_TIMEOUT_S",
     "client.connection.FIRST_RESPONSE_TIMEOUT_S",
-    "client.first_request.CONNECT_TIMEOUT_S",
+    "client.bootstrap_request.CONNECT_TIMEOUT_S",
     "client.joining.CONNECT_TIMEOUT_S",
-    "client.links.CONNECT_TIMEOUT_S",
+    "client.transports.CONNECT_TIMEOUT_S",
     "start.RESPONSE_TIMEOUT_S",
 )
 DIRECTORIES: Final = tuple(Path(__file__).parents[1] / name for name in ("api", "cli", "client", "node", "web"))

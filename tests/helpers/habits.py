@@ -128,4 +128,4 @@ HABITS: Final[dict[str, Habits | Without]] = {
     "ocf:": _init_script(SLEEPS, "$(ls /run/anything_*.pid)", "kit"),
     "ocf-replicated:": Without("its primary has the checks of ocf:"),
 }
-"""The habits for each name in `BUILT_IN_TYPES` and `FAMILIES`."""
+"""The habits for each name in `BUILT_IN_TYPES` and `TYPE_FACTORY_BY_PREFIX`."""

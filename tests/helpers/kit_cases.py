@@ -1,6 +1,6 @@
 """How the kit for types (`quorate resource type check`) runs each built-in type and each family of types.
 
-A test compares `CASES` with the tables `BUILT_IN_TYPES` and `FAMILIES`, so a new type cannot be left out.
+A test compares `CASES` with the tables `BUILT_IN_TYPES` and `TYPE_FACTORY_BY_PREFIX`, so a new type cannot be left out.
 """
 
 from __future__ import annotations
@@ -186,7 +186,7 @@ CASES: Final = {
         clients=_redis_clients(REDIS),
     ),
 }
-"""The case of each name in `BUILT_IN_TYPES` and `FAMILIES`."""
+"""The case of each name in `BUILT_IN_TYPES` and `TYPE_FACTORY_BY_PREFIX`."""
 
 BY_TYPE: Final = {name + case.member: case for name, case in CASES.items()}
 """The same cases, by the full name of their type."""

@@ -36,7 +36,7 @@ def know_agents(lab: Lab, directory: Path) -> None:
         settings = Path(lab.backend.environment(machine)[ROOT_ENV_VAR]) / "etc/quorate/node.toml"
         with settings.open("a") as file:
             print(f'fence_agents = "{directory}"', file=file)
-        lab.kill(machine.number, ["service"])
+        lab.kill(machine.number, ["daemon"])
 
 
 def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab) -> None:

@@ -104,7 +104,7 @@ def test_cluster_that_uses_only_an_ipv6_network_runs_and_fails_over(cluster: Clu
         assert internal_packets(cluster, "net-b") == 0
         assert internal_packets(cluster, "six") > 0
         no_outage(cluster, began_s)
-        began_s = cluster.lab.kill(PREFERRED_NODE, ["sentinel", "service", "host"])
+        began_s = cluster.lab.kill(PREFERRED_NODE, ["sentinel", "daemon", "host"])
         cluster.until_ended(PREFERRED_NODE)
         taker = cluster.until_answering(*cluster.others(PREFERRED_NODE))
         assert cluster.owners_since(began_s) == [taker]

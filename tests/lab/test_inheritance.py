@@ -44,7 +44,7 @@ def test_only_requests_to_the_outside_use_a_proxy_and_checks_have_no_priority(mo
         )
         run_program(lab, "app", "/bin/sleep 86400", "--preferred", "node1")
         by_role = backends.processes_by_role(lab.backend.processes(lab.machine(1)))
-        for role in ("service", "host", "etcd"):
+        for role in ("daemon", "host", "etcd"):
             environment = Path(f"/proc/{by_role[role][0]}/environ").read_text()
             assert "unchosen" not in environment, role
             assert (":3128" in environment) == (role != "etcd")

@@ -49,7 +49,7 @@ def starts(lab: Lab) -> int:
 
 def services(lab: Lab) -> list[int]:
     processes = (pid for node in SURVIVORS for pid in lab.backend.processes(lab.machine(node)))
-    return sorted(backends.processes_by_role(processes).get("service", ()))
+    return sorted(backends.processes_by_role(processes).get("daemon", ()))
 
 
 def switch(pids: list[int], fault: Fault) -> None:
@@ -102,7 +102,7 @@ def test_node_is_fenced_while_requests_and_housekeeping_have_no_free_thread(lab:
         with (Path(lab.backend.environment(machine)[ROOT_ENV_VAR]) / "etc/quorate/node.toml").open("a") as file:
             print(f'fence_agents = "{short}/agents"', file=file)
     for node in (*SURVIVORS, 3):  # the services read the folder of the agents at their start
-        lab.kill(node, ["service"])
+        lab.kill(node, ["daemon"])
     until("the services are back", lambda: len(services(lab)) == 2 and bool(shown(lab, "fence", "list")), TIMEOUT_S)
     (short / "7").write_text("on")
     (short / "pin").write_text("hidden words\n")

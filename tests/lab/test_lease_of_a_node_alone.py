@@ -46,7 +46,7 @@ def test_node_that_is_alone_keeps_its_lease_through_restarts_and_new_keys(loss: 
                 lab.power_off(2)
                 cluster.until_state("node2", "down", "node1")
             quorate_output(lab, 1, *REPLACE_KEYS)
-        for roles in (["service"], ["etcd"], ["service", "etcd"]):
+        for roles in (["daemon"], ["etcd"], ["daemon", "etcd"]):
             with keeping_lease(cluster):
                 lab.kill(1, roles)
 

@@ -111,8 +111,8 @@ def test_a_new_group_is_empty_and_offline_and_has_an_owner(lab: Lab) -> None:
 @pytest.mark.root
 def test_service_and_database_have_more_cpu_priority_than_resources(lab: Lab) -> None:
     found = backends.processes_by_role(lab.backend.processes(lab.machine(1)))
-    assert {role: set(map(priority_of, found[role])) for role in ("service", "etcd", "host")} == {
-        "service": {(DAEMON_NICE, DAEMON_NICE)},
+    assert {role: set(map(priority_of, found[role])) for role in ("daemon", "etcd", "host")} == {
+        "daemon": {(DAEMON_NICE, DAEMON_NICE)},
         "etcd": {(DAEMON_NICE, DAEMON_NICE)},
         "host": {(0, 0)},
     }
@@ -156,17 +156,17 @@ def test_resource_with_its_own_host_restarts_when_that_host_is_killed(lab: Lab) 
     (host,) = own_hosts()
     (running,) = sleepers(lab, 1)
     assert host in set(parents(running)) - shared
-    lab.kill(1, ["service"])
+    lab.kill(1, ["daemon"])
     quorate_output(
         lab, 2, "group", "move", "app", "--to", "node2", "--wait"
     )  # the new service has found the host again
     assert (len(sleepers(lab, 1)), len(sleepers(lab, 2))) == (0, 1)
     quorate_output(lab, 2, "group", "move", "app", "--to", "node1", "--wait")
     (again,) = sleepers(lab, 1)
-    service = backends.processes_by_role(lab.backend.processes(lab.machine(1)))["service"]
+    service = backends.processes_by_role(lab.backend.processes(lab.machine(1)))["daemon"]
     os.kill(own_hosts()[0], signal.SIGKILL)
     until("the resource runs anew in a new host", lambda: bool(set(sleepers(lab, 1)) - {again}), TIMEOUT_S)
-    assert backends.processes_by_role(lab.backend.processes(lab.machine(1)))["service"] == service
+    assert backends.processes_by_role(lab.backend.processes(lab.machine(1)))["daemon"] == service
     quorate_output(lab, 1, "resource", "set", "sleeper", "--separate-monitor", "false")
     quorate_output(lab, 1, "resource", "stop", "sleeper", "--wait")
     quorate_output(lab, 1, "resource", "start", "sleeper", "--wait")

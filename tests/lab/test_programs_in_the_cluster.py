@@ -90,7 +90,7 @@ def test_example_of_the_page_goes_on_counting_after_a_restart_of_the_service_and
     (resource,) = shown_group(cluster, "count")["resources"]
     said = call(cluster, before, sys.executable, "-c", CLIENT, f"/run/quorate/hosts/{resource['id']}.sock")
     assert re.fullmatch(rf"412 .*has version \d+, not '0'; read the key again.*\nnode{before}\n", said)
-    cluster.lab.kill(before, ["service"])
+    cluster.lab.kill(before, ["daemon"])
     cluster.scenario.cli(before % 3 + 1, "group", "move", "count", "--wait")
     group = shown_group(cluster, "count")
     assert (group["state"], group["resources"][0]["restarts"]) == ("online", 0)

@@ -59,7 +59,7 @@ pytestmark = [
 ]
 
 NODES = ("node1", "node2", "node3")
-ROLES = ("sentinel", "service", "etcd", "host")
+ROLES = ("sentinel", "daemon", "etcd", "host")
 PAUSES_S = (0.0, 0.5, 1.0, 2.0, 4.0, 8.0)
 """The time after a fault: the next step comes before, while or after the cluster reacts."""
 OFF_S = 2.0

@@ -132,7 +132,7 @@ def test_clients_notice_nothing_when_the_service_of_the_owner_is_killed(cluster:
     with under_watch(cluster):
         machine = cluster.lab.machine(PREFERRED_NODE)
         servers = group_processes(cluster.lab, machine)
-        began_s = cluster.lab.kill(PREFERRED_NODE, ["service"])
+        began_s = cluster.lab.kill(PREFERRED_NODE, ["daemon"])
         cluster.until_cluster_had_its_chance(
             PREFERRED_NODE, *cluster.others(PREFERRED_NODE)
         )  # the new service takes part
@@ -148,7 +148,7 @@ def test_group_stays_online_when_its_service_restarts_without_the_database(clust
         began_s = boot_time_s()
         for node in cluster.others(PREFERRED_NODE):
             cluster.lab.freeze(node, "etcd")
-        cluster.lab.kill(PREFERRED_NODE, ["service"])
+        cluster.lab.kill(PREFERRED_NODE, ["daemon"])
         cluster.until_leases_outlast_a_takeover(PREFERRED_NODE)
         for node in cluster.others(PREFERRED_NODE):
             cluster.lab.unfreeze(node)
@@ -160,7 +160,7 @@ def test_group_stays_online_when_its_service_restarts_without_the_database(clust
 @variant
 @pytest.mark.parametrize(
     "fault",
-    [("kill", "sentinel", "etcd"), pytest.param(("pause", "sentinel", "service"), marks=pytest.mark.soak)],
+    [("kill", "sentinel", "etcd"), pytest.param(("pause", "sentinel", "daemon"), marks=pytest.mark.soak)],
     ids=" ".join,
 )
 def test_clients_notice_nothing_when_the_coordinator_fails_on_another_node(
@@ -189,7 +189,7 @@ def test_clients_notice_nothing_when_the_coordinator_fails_on_another_node(
 @pytest.mark.conformance("MB-05", "FO-01", "MB-13")
 def test_group_ends_and_fails_over_when_sentinel_service_and_host_are_killed(cluster: Cluster) -> None:
     with under_watch(cluster):
-        began_s = cluster.lab.kill(PREFERRED_NODE, ["sentinel", "service", "host"])
+        began_s = cluster.lab.kill(PREFERRED_NODE, ["sentinel", "daemon", "host"])
         cluster.until_ended(PREFERRED_NODE)
         taker = cluster.until_answering(*cluster.others(PREFERRED_NODE))
         assert cluster.owners_since(began_s) == [taker]

@@ -93,17 +93,17 @@ def test_node_kills_a_frozen_group_at_its_limit_and_everything_that_somebody_tha
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("role", ["sentinel", "host", "service"])
+@pytest.mark.parametrize("role", ["sentinel", "host", "daemon"])
 def test_cluster_recovers_if_a_process_of_a_suspended_node_is_killed(cluster: Cluster, role: str) -> None:
     with under_watch(cluster):
         kept = server(cluster)
         cluster.lab.partition_all()
         until_suspended(cluster, PREFERRED_NODE)
         cluster.lab.kill(PREFERRED_NODE, [role])
-        if role != "service":
+        if role != "daemon":
             cluster.until_ended(PREFERRED_NODE)
         cluster.restore()
-        assert (server(cluster) == kept) == (role == "service")
+        assert (server(cluster) == kept) == (role == "daemon")
 
 
 @contextlib.contextmanager

@@ -43,7 +43,8 @@ DEFINITION = f"""
   <devices>
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <disk type="file" device="disk">
-      <driver name="qemu" type="raw" cache="none"/><source file="{SHARED_MOUNT_POINT}/disk"/><target dev="hda" bus="ide"/>
+      <driver name="qemu" type="raw" cache="none"/><source file="{SHARED_MOUNT_POINT}/disk"/>
+      <target dev="hda" bus="ide"/>
     </disk>
     <serial type="file"><source path="{SERIAL}"/></serial>
   </devices>

@@ -88,7 +88,7 @@ def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: 
     assert set(before.values()) == {PREVIOUS}
     install(lab, 1, build_package(tmp_path, NEWER, "--local"))
     assert processes(lab) == before
-    lab.kill(1, ["service"])
+    lab.kill(1, ["daemon"])
     lab.kill(1, ["host"])
     until("the node runs completely", lambda: len(processes(lab)) == len(before), TIMEOUT_S)
     assert set(processes(lab).values()) == {PREVIOUS}, "a process that starts again has the version of its node"

@@ -27,17 +27,18 @@ pytestmark = [
     pytest.mark.needs("systemd", "git", "postgresql", "pgbackrest", "redis", "procps"),
 ]
 
-PREVIOUS_COMMIT = "8c715fb4f5333702dd525db3ca9f42c1caa239b6"
-"""The previous release. Its package gets the Python and the etcd of the distribution."""
+RELEASES = {"1.0.0": "8c715fb4f5333702dd525db3ca9f42c1caa239b6", "1.1.0": "8fb6b0e4908fc69b23ebedf5acd2600c5b441a2b"}
+"""The commits of earlier releases. Their packages get the Python and the etcd of the distribution."""
+DATA_DIRECTORY = "/var/lib/postgresql/chosen"
 PREVIOUS, NEWER = "0.1", "0.2"
 TIMEOUT_S = 120.0
 A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/bin/sleep 86396.5"'
 
 
-def previous_sources(directory: Path) -> Path:
+def previous_sources(directory: Path, commit: str) -> Path:
     """Return a folder with the earlier release, which uses the libraries of this environment."""
     directory.mkdir()
-    archive = subprocess.run(["git", "archive", PREVIOUS_COMMIT], cwd=ROOT, capture_output=True, check=True).stdout
+    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=True).stdout
     subprocess.run(["tar", "-x"], cwd=directory, input=archive, check=True)
     (directory / ".venv").symlink_to(ROOT / ".venv")
     return directory
@@ -57,10 +58,9 @@ def move_to_each(lab: Lab, asked: int) -> None:
         assert f"node{target}" in execute(lab, target, "quorate group show app")
 
 
-@pytest.fixture(scope="module")
-def previous(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    directory = tmp_path_factory.mktemp("former")
-    return build_package(directory, PREVIOUS, "--local", sources=previous_sources(directory / "sources"))
+def package_of(release: str, directory: Path) -> Path:
+    sources = previous_sources(directory / "sources", RELEASES[release])
+    return build_package(directory, PREVIOUS, "--local", sources=sources)
 
 
 @pytest.fixture(scope="module")
@@ -80,8 +80,8 @@ def cluster_of(package: Path) -> Iterator[Lab]:
             print(execute(lab, 1, "quorate status; quorate history list; true"))
 
 
-def test_two_releases_work_together_until_every_node_uses_the_newer_one(previous: Path, newer: Path) -> None:
-    with cluster_of(previous) as lab:
+def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path: Path, newer: Path) -> None:
+    with cluster_of(package_of("1.0.0", tmp_path)) as lab:
         execute(lab, 1, f"quorate group create app; quorate resource create sleeper --group app {A_PROGRAM}")
         execute(lab, 1, "quorate group start app --wait")
         monitor = "quorate alert create monitor --webhook http://127.0.0.1:9/ --alive-every 1h"
@@ -116,15 +116,16 @@ def sql(lab: Lab, statement: str) -> str:
     return execute(lab, 1, f'timeout 60 psql -U postgres -XAtq -h {TEST_VIRTUAL_IP} -c "{statement}"').strip()
 
 
-def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(previous: Path, newer: Path) -> None:
+def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(tmp_path: Path, newer: Path) -> None:
     """The standby of the agent shares its resource host with a program, so this host outlives the upgrade."""
-    with cluster_of(previous) as lab:
+    with cluster_of(package_of("1.1.0", tmp_path)) as lab:
         for number in (1, 2, 3):
             execute(lab, number, f"{REDIS_FOR_AGENT} install -d -o postgres {SHARED_MOUNT_POINT}/backups")
         for words in (
             (
                 f"add db --preferred node1 --postgresql --address {TEST_VIRTUAL_IP}/24 'access=host all all all trust' "
-                f"backup_options=repo1-path={SHARED_MOUNT_POINT}/backups,compress-type=lz4,repo1-bundle=y"
+                f"backup_options=repo1-path={SHARED_MOUNT_POINT}/backups,compress-type=lz4,repo1-bundle=y "
+                f"data_folder={DATA_DIRECTORY}"
             ),
             "group create cache --preferred node1",
             (
@@ -155,6 +156,8 @@ def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(previou
                 for target in (3, 1):  # to the newer release, and back
                     execute(lab, 1, f"quorate group move db --to node{target} --wait")
                     until_replicated(lab)
+                    assert sql(lab, "SHOW data_directory") == DATA_DIRECTORY
+                    execute(lab, target, f"quorate resource set db/server stop_limit_ms={60_000 + target}")
                 assert execute(lab, 3, "pidof redis-server") == redis
             sql(lab, f"INSERT INTO written VALUES ({number})")
         execute(lab, 1, "quorate cluster upgrade-level && quorate resource set db/server verify_schedule=@yearly")

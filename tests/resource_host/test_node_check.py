@@ -16,7 +16,7 @@ from quorate.model.base import encode
 from quorate.model.resources.node_check import PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import resolve_properties
-from quorate.node.daemon.preflight_runner import PreflightRunner
+from quorate.node.daemon.api_context import PreflightRunner
 from quorate.resources import find_manifest
 from quorate.resources.loading.custom_types import types_directory
 from quorate.runtime.command_lines import python_module_argv
@@ -150,7 +150,9 @@ def test_nodes_that_ask_at_the_same_time_do_not_take_each_other_for_the_user(
 ) -> None:
     given: dict[str, PropertyValue] = {"address": ADDRESS, "prefix_length": 24, "probe_timeout_ms": 900}
     question = encode(
-        PreflightRequest(type="ip_address", node="x", stored_properties=resolve_properties(find_manifest("ip_address"), given))
+        PreflightRequest(
+            type="ip_address", node="x", stored_properties=resolve_properties(find_manifest("ip_address"), given)
+        )
     )
     program = python_module_argv("quorate.resource_host.node_check")
     asking = [

@@ -100,7 +100,7 @@ async def test_act_is_not_carried_out_if_the_cluster_has_changed_or_another_site
         "/groups/web/stop", data={**form, "do": "it"}, headers={"sec-fetch-site": "cross-site"}
     )
     assert foreign.status_code == 403
-    without = await browser.http.post("/groups/web/stop", data={**form, "own_text": "x", "do": "it"}, headers=OWN)
+    without = await browser.http.post("/groups/web/stop", data={**form, "csrf_token": "x", "do": "it"}, headers=OWN)
     assert without.status_code == 403
     await make_resource(browser.world, "second")
     await browser.world.report_desired_states("web")
@@ -159,9 +159,9 @@ async def test_several_settings_of_a_group_are_changed_together_and_each_fault_i
 async def test_assistant_makes_a_service_and_keeps_all_answers(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
-    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
+    csrf_token = re.search(r'name="csrf_token" value="(\w+)"', (await browser.http.get("/make/service")).text)
     assert csrf_token is not None
-    answers = {"own_text": csrf_token[1], "template": "program", "name": "shop", "address": "192.0.2.96/24"}
+    answers = {"csrf_token": csrf_token[1], "template": "program", "name": "shop", "address": "192.0.2.96/24"}
     asked = await browser.http.post("/make/service", data={**answers, "step": "3"}, headers=OWN)
     assert "This field is empty" in asked.text.partition('data-live="says-user"')[2].partition("</div>")[0], (
         "the settings must be right before the next step"
@@ -218,10 +218,10 @@ async def test_assistant_says_which_nodes_lack_something_and_excludes_them(brows
     )
 
     async def send(**answers: str) -> str:
-        csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
+        csrf_token = re.search(r'name="csrf_token" value="(\w+)"', (await browser.http.get("/make/service")).text)
         assert csrf_token is not None
         given = {
-            "own_text": csrf_token[1],
+            "csrf_token": csrf_token[1],
             "template": "program",
             "command_line": "/opt/shop",
             "user": "root",
@@ -257,9 +257,9 @@ async def test_assistant_does_not_create_a_virtual_machine_that_runs_already(bro
     for node in (2, 3):
         await world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
     world.checks["virtual_machine"] = (NodeCheck(code="not_running", words="it is off", passed=False),)
-    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
+    csrf_token = re.search(r'name="csrf_token" value="(\w+)"', (await browser.http.get("/make/service")).text)
     assert csrf_token is not None
-    given = {"own_text": csrf_token[1], "template": "vm", "name": "mail", "definition": "/etc/mail.xml", "step": "4"}
+    given = {"csrf_token": csrf_token[1], "template": "vm", "name": "mail", "definition": "/etc/mail.xml", "step": "4"}
     for more in ({}, {"do": "it", "start": "yes"}):
         page = await browser.http.post("/make/service", data=given | more, headers=OWN)
         assert "already runs on node1" in page.text
@@ -290,9 +290,9 @@ async def test_quorum_model_is_chosen_with_its_place(browser: Browser) -> None:
 async def test_token_for_a_new_node_is_shown_once(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
-    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/node")).text)
+    csrf_token = re.search(r'name="csrf_token" value="(\w+)"', (await browser.http.get("/make/node")).text)
     assert csrf_token is not None
-    made = await browser.http.post("/make/node", data={"own_text": csrf_token[1]}, headers=OWN)
+    made = await browser.http.post("/make/node", data={"csrf_token": csrf_token[1]}, headers=OWN)
     assert "sudo quorate node join -" in made.text
     assert "Token: </span>" in made.text
     assert "Token: </span>" not in (await browser.http.get("/make/node")).text
@@ -401,7 +401,7 @@ async def test_receiver_of_alerts_is_added_and_gets_a_test_message(browser: Brow
     assert seen is not None
     done = await browser.http.post("/alerts/add", data={**form, **given, "do": "it", "seen": seen[1]}, headers=OWN)
     assert done.headers["location"] == "/alerts", done.text.partition("<dialog")[2]
-    sending = {"own_text": form["own_text"], "receiver": "ops"}
+    sending = {"csrf_token": form["csrf_token"], "receiver": "ops"}
     await browser.http.post("/alerts/test", data=sending, headers=OWN)
     assert "Send a test message to ops</b>: done" in (await browser.http.get("/alerts")).text
     browser.world.alert_sender.problem = "no answer"
@@ -494,9 +494,9 @@ async def test_typed_text_survives_a_sign_in_in_another_window(browser: Browser)
 async def test_assistant_keeps_people_at_the_settings_until_all_are_right(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
-    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
+    csrf_token = re.search(r'name="csrf_token" value="(\w+)"', (await browser.http.get("/make/service")).text)
     assert csrf_token is not None
-    answers = {"own_text": csrf_token[1], "step": "3"}
+    answers = {"csrf_token": csrf_token[1], "step": "3"}
     program = {"template": "program", "name": "a/b", "address": "nowhere", "command_line": "/bin/sleep 9"}
     asked = (await browser.http.post("/make/service", data={**answers, **program}, headers=OWN)).text
     assert "  a/b:" in asked, "the same service as a file"
@@ -531,7 +531,7 @@ async def test_commands_have_the_reason_and_the_history_of_a_resource_has_change
     )
     assert "--reason &#39;new disk&#39;" in looked.text
     answers = {
-        "own_text": given["own_text"],
+        "csrf_token": given["csrf_token"],
         "template": "program",
         "name": "shop",
         "step": "4",
@@ -603,10 +603,10 @@ async def test_dialog_of_a_resource_sets_and_removes_node_values(browser: Browse
 async def test_assistant_makes_a_service_on_a_replicated_disk_of_two_nodes(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
-    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
+    csrf_token = re.search(r'name="csrf_token" value="(\w+)"', (await browser.http.get("/make/service")).text)
     assert csrf_token is not None
     answers = {
-        "own_text": csrf_token[1],
+        "csrf_token": csrf_token[1],
         "template": "share",
         "name": "files",
         "replicated": "yes",

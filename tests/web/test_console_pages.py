@@ -145,7 +145,7 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
     for shown in (show_group(world, "web"), explain_group_view(world, "web")):
         text = "\n".join(plain_lines(to_page(shown)))
         assert "each change is on node1 and on node2 before it is acknowledged" in text
-        assert re.search("node1 +primary\n +node2 +complete", text), text
+        assert re.search("node1 +primary\n +node2 +in sync", text), text
 
     # The primary was lost, and only the replica of node2 answers.
     group = world.group_id("web")
@@ -202,11 +202,11 @@ async def test_note_about_an_incident_is_added_on_its_page_and_a_refused_one_is_
     await browser.world.put((f"{keys.INCIDENT}7", incident))
     await browser.person("ann", "operator")
     await browser.sign_in("ann")
-    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/incidents/7")).text)
+    csrf_token = re.search(r'name="csrf_token" value="(\w+)"', (await browser.http.get("/incidents/7")).text)
     assert csrf_token is not None
-    given = {"own_text": csrf_token[1], "text": "<b>fuse</b>\r\nreplaced", "do": "it"}
+    given = {"csrf_token": csrf_token[1], "text": "<b>fuse</b>\r\nreplaced", "do": "it"}
     path = "/incidents/7/notes"
-    assert (await browser.http.post(path, data=given | {"own_text": "x"}, headers=OWN)).status_code == 403
+    assert (await browser.http.post(path, data=given | {"csrf_token": "x"}, headers=OWN)).status_code == 403
     long = await browser.http.post(path, data=given | {"text": "x" * 2001}, headers=OWN)
     assert "a note has 1 to 2000 characters" in long.text.lower()
     assert "x" * 2001 in long.text
@@ -232,9 +232,9 @@ async def test_viewer_reads_notes_and_cannot_write_them(browser: Browser) -> Non
     page = (await browser.http.get("/incidents/7")).text
     assert "you need the role operator" in page
     assert "<textarea" not in page
-    csrf_token = re.search(r'name="own_text" value="(\w+)"', page)
+    csrf_token = re.search(r'name="csrf_token" value="(\w+)"', page)
     assert csrf_token is not None
-    given = {"own_text": csrf_token[1], "text": "fuse", "do": "it"}
+    given = {"csrf_token": csrf_token[1], "text": "fuse", "do": "it"}
     assert "operator" in (await browser.http.post("/incidents/7/notes", data=given, headers=OWN)).text
     assert not browser.world.view.incidents["7"].record.notes
     report = await browser.http.get("/incidents/7/report")
@@ -288,9 +288,9 @@ async def test_signing_out_ends_the_session(browser: Browser) -> None:
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
     text = (await browser.http.get("/")).text
-    csrf_token = re.search(r'name="own_text" value="(\w+)"', text)
+    csrf_token = re.search(r'name="csrf_token" value="(\w+)"', text)
     assert csrf_token is not None
-    assert (await browser.http.post("/sign-out", data={"own_text": csrf_token[1]}, headers=OWN)).status_code == 303
+    assert (await browser.http.post("/sign-out", data={"csrf_token": csrf_token[1]}, headers=OWN)).status_code == 303
     assert (await browser.http.get("/")).headers["location"] == "/sign-in"
     assert not browser.world.view.sessions
 

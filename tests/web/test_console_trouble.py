@@ -275,13 +275,13 @@ async def test_fence_device_is_added_tested_changed_used_and_deleted(admin: Brow
 @pytest.mark.slow
 @pytest.mark.parametrize("step", ["2", "3", "4"])
 async def test_assistant_never_shows_a_password_and_no_browser_may_keep_it(admin: Browser, step: str) -> None:
-    own = (await admin.form("/groups/web/move"))["own_text"]
+    own = (await admin.form("/groups/web/move"))["csrf_token"]
     secrets = [
         (template.key, one.name) for template in SERVICE_TEMPLATES for one in template.questions if one.is_secret
     ]
     assert secrets
     for template, name in secrets:
-        given = {"own_text": own, "template": template, "name": "cache", name: "hush-hush-hush", "step": step}
+        given = {"csrf_token": own, "template": template, "name": "cache", name: "hush-hush-hush", "step": step}
         answer = await admin.http.post("/make/service", data=given, headers=OWN)
         assert "quorate add cache" in answer.text
         assert "hush" not in re.sub(r'<input [^>]*type="(hidden|password)"[^>]*>', "", answer.text)

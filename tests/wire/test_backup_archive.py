@@ -16,7 +16,8 @@ ENTRIES = (BackupEntry(key="a/1", value=b'{"x":1}'), BackupEntry(key="b", value=
 
 def manifest(lines: bytes) -> BackupManifest:
     return BackupManifest(
-        format=BACKUP_FORMAT_VERSION, cluster_id="c", cluster_name="alpha", generation=1, revision=7, at="2027", node="n1",
+        format=BACKUP_FORMAT_VERSION, cluster_id="c", cluster_name="alpha", generation=1, revision=7, at="2027",
+        node="n1",
         entries=len(ENTRIES), size_bytes=len(lines), sha256=sha256_hex(lines),
     )  # fmt: skip
 

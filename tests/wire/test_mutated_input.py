@@ -114,7 +114,8 @@ def backup_of(objects: bytes) -> bytes:
     ]
     lines = backup_archive.serialize_entries(tuple(entries))
     manifest = BackupManifest(
-        format=BACKUP_FORMAT_VERSION, cluster_id="c", cluster_name="alpha", generation=1, revision=7, at="2027", node="n1",
+        format=BACKUP_FORMAT_VERSION, cluster_id="c", cluster_name="alpha", generation=1, revision=7, at="2027",
+        node="n1",
         entries=len(entries), size_bytes=len(lines), sha256=backup_archive.sha256_hex(lines),
     )  # fmt: skip
     return backup_archive.write_archive(manifest, lines)
@@ -169,7 +170,11 @@ KEPT: Final = (
     line(
         f"{keys.SPEC_RESOURCE}r",
         ResourceSpec(
-            id="r", name="site", type="generic_application", group="g", stored_properties={"command_line": "x", "user": "root"}
+            id="r",
+            name="site",
+            type="generic_application",
+            group="g",
+            stored_properties={"command_line": "x", "user": "root"},
         ),
     ),
     line(f"{keys.SPEC_FENCE_DEVICE}pdu", FenceDevice(name="pdu", agent="fence_apc", plugs={"1": "7"})),

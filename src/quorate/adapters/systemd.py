@@ -91,7 +91,7 @@ def is_booted_with_systemd() -> bool:
 
 
 async def show_unit_properties(unit: str, *properties: str) -> dict[str, str]:
-    """Return unit properties from `systemctl show_unit_properties`. Multiple values are joined by newlines.
+    """Return unit properties from `systemctl show`. Multiple values are joined by newlines.
 
     Raises SystemdFailed.
     """

@@ -43,7 +43,6 @@ from quorate.api.routes import (
     SIGN_IN_PATH,
     Route,
 )
-from quorate.api.same_origin import require_same_origin
 from quorate.api.sign_in import SessionManager
 from quorate.api.stream import change_stream, event_stream
 from quorate.api.text_views import check_text_list_size, render_text, requested_text_width
@@ -411,7 +410,7 @@ class _EndpointWrapper:
     async def _respond(self, request: Request, until_sent: contextlib.ExitStack) -> Response:
         pattern, sign_ins = self._pattern, self._sign_ins
         try:
-            require_same_origin(request)
+            _require_same_origin(request)
             if authenticated_caller(request).is_console and (user := sign_ins.caller(request)) is not None:
                 request.scope["state"]["caller"] = user
             elif (forwarded := forwarded_caller(authenticated_caller(request), request.headers)) is not None:
@@ -475,3 +474,16 @@ def _problem_response(problems: tuple[Problem, ...], status: int) -> Response:
 
 def _json_response(data: bytes, status: int) -> Response:
     return Response(data, status, media_type="application/json", headers=_NO_STORE)
+
+
+# CSRF protection: rejects cross-site requests from browsers. A browser sends the administrator's client certificate
+# with every request to a node, even if another site starts the request. It reports that site in the `Origin` or
+# `Sec-Fetch-Site` header, which no page can forge. Other clients send neither header. TLS proves that the name in
+# `Host` belongs to this server.
+def _require_same_origin(request: Request) -> None:
+    """Raise Refused if this is a cross-site request from a browser."""
+    own = f"{request.scope['scheme']}://{request.headers.get('host', '')}".casefold()
+    origins = [origin for origin in request.headers.getlist("origin") if origin.casefold() != own]
+    sites = [site for site in request.headers.getlist("sec-fetch-site") if site not in {"same-origin", "none"}]
+    if origins or sites:
+        raise Refused([error("foreign_page", where="header", sites=", ".join([*origins, *sites]))])

@@ -85,7 +85,10 @@ def parse_fields(raw: Mapping[str, Any], kind: type[ValueT]) -> ValueT:
 
 @functools.cache
 def _fields_of(kind: type[Value]) -> Mapping[str, msgspec.structs.FieldInfo]:
-    """Return a type's fields by their names in JSON. Cached, because msgspec evaluates the annotations on every call."""
+    """Return a type's fields by their names in JSON.
+
+    Cached, because msgspec evaluates the annotations on every call.
+    """
     return {field.encode_name: field for field in msgspec.structs.fields(kind)}
 
 

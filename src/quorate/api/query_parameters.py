@@ -71,7 +71,7 @@ QUERY_PARAMETERS: Final = {
     "text": QueryParameter("Return only entries that contain this text. Upper and lower case do not matter."),
     "kind": QueryParameter("Return only objects of this kind.", {"type": "string", "enum": list(PROPERTY_SCHEMAS)}),
     "object": QueryParameter("Return only this object, which is given by its name or id."),
-    "managed_by": QueryParameter("Return only the objects that the configuration file with this mark has."),
+    "managed_by": QueryParameter("Return only the objects that the configuration file with this label manages."),
     "group": QueryParameter("Return only incidents of the group with this name."),
     "without": QueryParameter(
         "The names of the lost nodes, separated by commas. `quorum` stands for the quorum resource.", required=True

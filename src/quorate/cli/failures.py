@@ -6,15 +6,55 @@ This module is imported only after a failure, because the message catalog is slo
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from typing import Final
 
 import click
 
 from quorate import client
 from quorate.cli.exit_statuses import ExitStatus
-from quorate.cli.suggestions import suggest_command
 from quorate.lab.plan import LabError
 from quorate.model.problems import Problem, Refused, error, quote_name, suggest_name
+
+_SYNONYMS: Final = (
+    ("delete", "evict", "destroy", "revoke", "unregister", "leave", "remove", "rm", "del"),
+    ("list", "show", "ls", "status", "get", "config"),
+    ("show", "describe", "info", "inspect"),
+    ("create", "add", "new", "setup", "init"),
+    ("set", "update", "edit", "modify", "change", "meta"),
+    ("start", "run", "online", "enable", "up", "cleanup", "refresh"),
+    ("stop", "offline", "disable", "down"),
+    ("move", "migrate", "relocate", "switchover", "failover"),
+    ("drain", "standby", "cordon"),
+    ("resume", "unstandby", "uncordon"),
+    ("maintenance", "unmanage", "manage", "unmaintenance"),
+    ("restart", "reboot", "reload"),
+)
+"""Groups of synonymous subcommand names. The first one that exists is suggested."""
+EQUIVALENT_COMMANDS: Final = {
+    **{verb: f"group {verb} GROUP" for verb in ("start", "stop", "restart", "move")},
+    **dict.fromkeys(("cluster status", "cluster show", "cluster state", "mon", "list", "show", "info"), "status"),
+    **dict.fromkeys(("log", "resource log", "resource logs", "group log", "group logs"), "logs NAME"),
+    **dict.fromkeys(("resource move", "resource migrate", "resource relocate"), "group move GROUP --to NODE"),
+    **dict.fromkeys(("resource ban", "resource clear"), "resource set RESOURCE --possible-owner NODE,NODE"),
+    "constraint": "group set GROUP preferred_owners=NODE,NODE",
+    **dict.fromkeys(("node add", "cluster node", "cluster join", "join", "host"), "token create"),
+    **dict.fromkeys(("create", "group add"), "add NAME --unit UNIT"),
+    **dict.fromkeys(("cluster config", "cluster cib"), "config export"),
+    **dict.fromkeys(("drain", "standby", "cluster standby"), "node drain NODE"),
+    **dict.fromkeys(("delete", "rm", "destroy"), "remove NAME"),
+    "resource group": "group list",
+    "resource agents": "resource type list",
+    "resource failcount": "explain RESOURCE",
+    "cluster report": "cluster support-bundle",
+    "cluster verify": "validate",
+    "property": "cluster set NAME=VALUE",
+    "stonith": "fence list",
+    "fence fence": "node fence NODE",
+    "fence confirm": "node confirm-off NODE",
+    "acl": "user list",
+}
+"""Maps commands that do not exist to their equivalents, both without the leading `quorate`."""
 
 
 def classify_exception(failure: Exception, argv: Sequence[str] = ()) -> tuple[Sequence[Problem], ExitStatus] | None:
@@ -63,7 +103,7 @@ def _usage_problem(wrong: click.UsageError, argv: Sequence[str]) -> Problem:
             return error("option_unknown", similar=suggest_name(name, known), command=command, option=name)
         case click.NoSuchCommand(command_name=name):
             known = current.list_commands(context) if isinstance(current, click.Group) else []
-            meant = suggest_command(command.partition(" ")[2], name, known, argv)
+            meant = _suggest_command(command.partition(" ")[2], name, known, argv)
             return error("command_unknown", similar=meant, command=command, name=quote_name(name))
         case click.BadOptionUsage(option_name=name):
             return error(
@@ -84,3 +124,17 @@ def _usage_problem(wrong: click.UsageError, argv: Sequence[str]) -> Problem:
 
 def _as_clause(sentence: str) -> str:
     return sentence[:1].lower() + sentence[1:].rstrip(".")
+
+
+def _suggest_command(noun: str, word: str, known: Collection[str], typed: Collection[str]) -> str:
+    """Suggest a command for the unknown subcommand `word` of `quorate NOUN`, or return "".
+
+    `noun` is empty at the top level. `known` are the valid subcommands, and `typed` is the whole command line.
+    """
+    if word == "property" and (mode := next((one for one in typed if one.startswith("maintenance-mode=")), "")):
+        return "quorate cluster maintenance" + " --off" * mode.endswith(("=", "=false"))
+    if meant := EQUIVALENT_COMMANDS.get(f"{noun} {word}".strip()):
+        return f"quorate {meant}"
+    same = (verb for verbs in _SYNONYMS if noun and word in verbs for verb in verbs if verb in known)
+    found = next(same, "") or suggest_name(word, known)
+    return " ".join(filter(None, ("quorate", noun, found))) if found else ""

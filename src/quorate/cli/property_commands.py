@@ -50,20 +50,24 @@ def _option_for(word: str, options: set[str]) -> tuple[str, ...]:
 
 
 class PropertyCommandGroup(click.Group):
-    """A click group whose commands take properties. It imports the subcommands in `places` lazily."""
+    """A click group whose commands take properties. It imports the subcommands in `lazy_subcommands` lazily."""
 
     command_class: type[click.Command] | None = PropertyCommand
 
-    def __init__(self, *given: Any, places: Mapping[str, str] | None = None, **named: Any) -> None:  # noqa: ANN401 - as click has it
+    def __init__(self, *given: Any, lazy_subcommands: Mapping[str, str] | None = None, **named: Any) -> None:  # noqa: ANN401 - as click has it
         super().__init__(*given, **named)
-        self._places = places or {}
+        self._lazy_subcommands = lazy_subcommands or {}
 
     @override
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return the names of all subcommands, including the lazily loaded ones."""
-        return sorted((*super().list_commands(ctx), *self._places))
+        return sorted((*super().list_commands(ctx), *self._lazy_subcommands))
 
     @override
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Return a subcommand, importing its module if it is loaded lazily."""
-        return load_command(self._places[cmd_name]) if cmd_name in self._places else super().get_command(ctx, cmd_name)
+        return (
+            load_command(self._lazy_subcommands[cmd_name])
+            if cmd_name in self._lazy_subcommands
+            else super().get_command(ctx, cmd_name)
+        )

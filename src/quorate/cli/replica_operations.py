@@ -15,7 +15,8 @@ from quorate.cli.session import Session, print_problem
 from quorate.client.errors import CallFailed
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.text.formatting import humanize_identifier, join_names
+from quorate.model.text.formatting import join_names
+from quorate.output.replicas import replica_state_label
 from quorate.runtime.threads import in_thread, start_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MoveRequest, ReplicaActionRequest
@@ -127,7 +128,7 @@ def _wait_for_replicas(session: Session, group: str) -> ReplicationView:
 
 def _state(found: ReplicationView, node: str) -> str:
     states = (
-        f"{humanize_identifier(one.role)}: {one.detail}"
+        f"{replica_state_label(one.role)}: {one.detail}"
         for one in found.replicas
         if one.node.casefold() == node.casefold()
     )
@@ -136,7 +137,7 @@ def _state(found: ReplicationView, node: str) -> str:
 
 async def _with_progress(request: Callable[[], ChangeResponse], own: Session, group: str, node: str) -> ChangeResponse:
     """`own` is a second session, which polls the replica's state while the request blocks."""
-    waiting, said = start_thread(request, daemon=True), "complete"  # Ctrl-C must not wait for this thread
+    waiting, said = start_thread(request, daemon=True), "in sync"  # Ctrl-C must not wait for this thread
     with contextlib.closing(own):
         while not (await asyncio.wait({waiting}, timeout=PROGRESS_INTERVAL_S))[0]:
             with contextlib.suppress(CallFailed, Refused):

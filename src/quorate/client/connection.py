@@ -10,20 +10,22 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import AsyncGenerator, Callable, Collection, Iterable, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import aclosing, asynccontextmanager
+from datetime import UTC, datetime
 from typing import Final, TypeVar
 
+from quorate.adapters.contexts import ClientContext, write_context
 from quorate.client.endpoints import Endpoint, context_endpoints, no_connection_problem
 from quorate.client.errors import CallFailed, NoConnection, OutcomeUnknown, Unavailable
-from quorate.client.renewal import renew_context
 from quorate.client.responses import Response, decode_response, raise_for_status
 from quorate.client.transports import NodeTransport, Request, TransportError
-from quorate.model.base import CorruptData, MutableState, Value, decode, encode, field
+from quorate.model.base import CorruptData, MutableState, Value, decode, encode, field, replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, error
 from quorate.schema.events import Event
 from quorate.schema.objects import WhoAmI
+from quorate.schema.users import CertificateRenewalRequest, IssuedCertificate
 
 V = TypeVar("V", bound=Value)
 
@@ -54,6 +56,8 @@ UNKNOWN_EVENT_ID: Final = "none"
 
 IDLE_TIMEOUT_COMMENT: Final = b": no event in time"
 """The comment with which a node ends an event stream when the client's idle timeout has passed."""
+RENEW_BEFORE_EXPIRY_DAYS: Final = 60
+"""A user's certificate is renewed when it has fewer than this many days left."""
 
 
 class _NodeConnection(MutableState, eq=False):
@@ -301,7 +305,7 @@ class Connection:
             except TransportError as loss:
                 raise OSError(str(loss)) from loss
 
-        known, current = endpoint.context, await renew_context(endpoint, me, post)
+        known, current = endpoint.context, await _renew_context(endpoint, me, post)
         if known is not None and current is not None and endpoint.context_directory is not None:
             all_known = {one.url for one in self._endpoints}.issuperset(known.endpoints)
             if all_known:  # else the user chose one node
@@ -337,3 +341,51 @@ def _who_am_i(response: Response, endpoint: Endpoint) -> WhoAmI:
         return decode(response.content, WhoAmI, "response")
     except CorruptData:
         return WhoAmI(name="", role="", node=endpoint.label)
+
+
+# Keep a user's saved context up to date while it is in use. If the addresses or keys of the nodes have changed, the
+# context gets the new ones. The user's certificate is renewed before it expires, with the same key. A failed renewal is
+# harmless, because the next command tries again.
+async def _renew_context(
+    endpoint: Endpoint, me: WhoAmI, post: Callable[[str, Value], Awaitable[bytes]]
+) -> ClientContext | None:
+    """Save the new addresses, public keys and certificate in the user's context, if they have changed.
+
+    Return the context, or None if there is none. `me` is the node's response to `GET /v1/me`. `post` sends a request to
+    a path and returns the response body, and can raise OSError.
+    """
+    context, directory = endpoint.context, endpoint.context_directory
+    if context is None or directory is None or not me.servers:
+        return context  # without servers, the node has not read the cluster database yet
+    try:
+        given = () if endpoint.url in me.endpoints else (endpoint.url,)  # an address that only this user uses
+        current = replace(context, endpoints=(*given, *me.endpoints), servers=me.servers)
+        if me.authority:
+            current = replace(current, authority=me.authority)  # the CA is replaced after each eviction
+        if (
+            me.certificate_renews
+            and me.certificate_expires_s - datetime.now(UTC).timestamp() < RENEW_BEFORE_EXPIRY_DAYS * 86_400
+        ):
+            current = await _with_new_certificate(current, post)
+        if current != context:
+            write_context(directory, current)
+    except (CorruptData, OSError):
+        return context
+    return current
+
+
+async def _with_new_certificate(
+    context: ClientContext, post: Callable[[str, Value], Awaitable[bytes]]
+) -> ClientContext:
+    """Raise CorruptData or OSError if the renewal fails."""
+    from quorate.adapters import pki
+
+    request = pki.create_csr(context.key.encode(), "user").decode()
+    issued = decode(
+        await post("/v1/me/certificate", CertificateRenewalRequest(certificate_request=request)),
+        IssuedCertificate,
+        "response",
+    )
+    if not pki.certificate_matches_key(issued.certificate.encode(), context.key.encode()):
+        return context  # a certificate for another key would lock the user out
+    return replace(context, certificate=issued.certificate, authority=issued.authority)

@@ -1,7 +1,8 @@
 """HTTP connections to one node.
 
-`BlockingTransport` is for programs without asyncio, and `client.async_transport` for programs with it. Both have the same
-methods, so that `client.connection` can use either. The methods of `BlockingTransport` are coroutines that never suspend.
+`BlockingTransport` is for programs without asyncio, and `client.async_transport` for programs with it. Both have the
+same methods, so that `client.connection` can use either. The methods of `BlockingTransport` are coroutines that never
+suspend.
 """
 
 from __future__ import annotations

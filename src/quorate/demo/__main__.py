@@ -62,7 +62,7 @@ class ThreeNodeDemo(WebServerDemo):
         self.step(f"the web server on {owner.name} crashes", self._crash, max_outage_ms=OUTAGE_TOLERANCE_MS)
         self.step(
             f"the daemon of {owner.name} is killed",
-            lambda: lab.kill(owner.name, ["service"]),
+            lambda: lab.kill(owner.name, ["daemon"]),
             max_outage_ms=0.0,
             changes=False,
         )
@@ -77,7 +77,7 @@ class ThreeNodeDemo(WebServerDemo):
             self.check("the web server has kept its process", passed=server in group_processes(lab, owner))
         self.step(
             f"sentinel, daemon and resource host of {owner.name} are killed together",
-            lambda: lab.kill(owner.name, ["sentinel", "service", "host"]),
+            lambda: lab.kill(owner.name, ["sentinel", "daemon", "host"]),
             max_outage_ms=self.bound_ms,
         )
         self.check(f"no process of the group is left on {owner.name}", passed=not group_processes(lab, owner))

@@ -190,7 +190,10 @@ class ServicesDemo(Demo):
     def _create_groups(self) -> None:
         programs = self.binaries
         pgsql = (f"pgdata={POSTGRESQL_DATA_DIRECTORY}", f"pgctl={programs}/pg_ctl", f"psql={programs}/psql")
-        postgres = f"command_line={programs}/postgres -D /srv/orders/data -p {DISK_POSTGRESQL_SERVICE.port} -c recovery_init_sync_method=syncfs"
+        postgres = (
+            f"command_line={programs}/postgres -D /srv/orders/data -p {DISK_POSTGRESQL_SERVICE.port} "
+            "-c recovery_init_sync_method=syncfs"
+        )
         share = (f"directory={Path(NFS_TEST_FILE).parent}", "clients=10.77.9.0/24", f"grace_s={NFS_GRACE_PERIOD_S}")
         self._create_group(NGINX_SERVICE, "systemd:nginx")
         self._create_group(OCF_POSTGRESQL_SERVICE, "ocf:heartbeat:pgsql", *pgsql)

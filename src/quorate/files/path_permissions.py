@@ -46,8 +46,8 @@ def writable_file_problem(path: str) -> str:
 def writable_code_problem(arguments: Sequence[str], working_directory: str = "/", search_path: str = "") -> str:
     """Describe who besides root can modify the code that a command runs, or return "" if nobody can.
 
-    The first argument is the program's path. `files.executed_files` defines what is treated as code. `search_path` is the
-    command's PATH, if it differs from the system's.
+    The first argument is the program's path. `files.executed_files` defines what is treated as code. `search_path` is
+    the command's PATH, if it differs from the system's.
     """
     code = ExecutedFileFinder(Path(working_directory), search_path or _USUAL_PATH).follow_command(arguments)
     return next(filter(None, (writable_file_problem(str(path)) for path in code)), "")

@@ -66,7 +66,7 @@ def parse_bool(text: str) -> bool | None:
 
 
 def parse_score(text: str) -> int | None:
-    """Parse a Pacemaker score into a number from -`SCORE_INFINITY` to `SCORE_INFINITY`. Return None if it is invalid."""
+    """Parse a Pacemaker score into a number from -`INFINITY` to `SCORE_INFINITY`. Return None if it is invalid."""
     found = re.fullmatch(r"([+-]?)(INFINITY|[0-9]{1,15})", text)
     if found is None:
         return None

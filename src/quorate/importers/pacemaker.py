@@ -6,13 +6,21 @@ group. Groups with a mandatory colocation are merged. A clone becomes a cloned g
 
 from __future__ import annotations
 
+import itertools
+import re
+from collections.abc import Mapping
 from typing import Final
 
 from quorate.importers.cib_tree import CibElement, parse_cib
 from quorate.importers.cib_values import read_nvpairs
-from quorate.importers.drafts import DraftConfiguration, DraftGroup, parse_duration_ms, parse_unsigned
-from quorate.importers.pacemaker_alerts import convert_alerts
-from quorate.importers.pacemaker_clouds import make_cloud_addresses_routed
+from quorate.importers.drafts import (
+    DraftConfiguration,
+    DraftGroup,
+    DraftResource,
+    NameAllocator,
+    parse_duration_ms,
+    parse_unsigned,
+)
 from quorate.importers.pacemaker_cluster import (
     import_fencing_requirement,
     is_opt_in,
@@ -21,7 +29,6 @@ from quorate.importers.pacemaker_cluster import (
     uses_utilization,
 )
 from quorate.importers.pacemaker_constraints import ConvertedResource, ConvertedResources, add_colocations, add_orders
-from quorate.importers.pacemaker_disks import complete_drbd_resources
 from quorate.importers.pacemaker_fencing import convert_fence_devices
 from quorate.importers.pacemaker_locations import add_locations, set_preferred_owners
 from quorate.importers.pacemaker_primitives import Primitive
@@ -31,9 +38,9 @@ from quorate.importers.pacemaker_types import ResourceBuilder, ResourceTypeLooku
 from quorate.importers.report import ImportReport, ImportResult
 from quorate.model.base import replace
 from quorate.model.problems import warning
-from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
+from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE, drbd_device_path
 from quorate.model.resources.resource_type import TypeCharacteristic
-from quorate.schema.configuration import Configuration
+from quorate.schema.configuration import AlertReceiverEntry, Configuration
 
 DEFAULT_DIFFERENCE_NOTES: Final = (
     "Every resource gets health checks, also without a monitor operation.",
@@ -45,6 +52,8 @@ DEFAULT_DIFFERENCE_NOTES: Final = (
 )
 """How Quorate's defaults differ from Pacemaker's."""
 PING_AGENTS: Final = ([("ocf", "ping")], [("ocf", "pingd")])
+ALERT_AGENT_USER: Final = "hacluster"
+"""The user that Pacemaker runs alert agents as."""
 
 
 def import_pacemaker(data: bytes, name: str, find_type: ResourceTypeLookup) -> ImportResult:
@@ -60,9 +69,9 @@ def import_pacemaker(data: bytes, name: str, find_type: ResourceTypeLookup) -> I
     add_locations(drafts, reader.members, constraints, reader.attributes, fences=fenced, opt_in=is_opt_in(options))
     add_colocations(drafts, reader.members, constraints)
     add_orders(drafts, reader.members, constraints)
-    make_cloud_addresses_routed(drafts)
+    _make_cloud_addresses_routed(drafts)
     set_preferred_owners(drafts, nodes)
-    complete_drbd_resources(drafts, reader.disks, nodes)
+    _complete_drbd_resources(drafts, reader.disks, nodes)
     import_fencing_requirement(drafts, cib, options, devices, nodes)
     for node, settings in reader.nodes.items():
         if labels := [label for label, labelled in reader.attributes.labels.items() if node in labelled]:
@@ -72,7 +81,7 @@ def import_pacemaker(data: bytes, name: str, find_type: ResourceTypeLookup) -> I
         checks=drafts.checks,
         groups=drafts.entries(nodes),
         fence_devices=devices,
-        alert_receivers=convert_alerts(report, cib.first("alerts")),
+        alert_receivers=_convert_alerts(report, cib.first("alerts")),
     )
     return report.finish(configuration, name, DEFAULT_DIFFERENCE_NOTES)
 
@@ -222,3 +231,81 @@ class _ResourceReader:
             read_utilization(self._report, primitive.utilization(), used=uses_utilization(self.options))
         )
         self._report.mark_imported(primitive.element, f"resource {made.name} in group {name} ({made.draft.type})")
+
+
+# Converts Pacemaker's alert agents into alert receivers. Both run a program on the node that detects an event.
+# Pacemaker passes its data in environment variables, while Quorate passes different data as JSON on standard input. So
+# the program must be adapted, and the report says so.
+def _convert_alerts(report: ImportReport, section: CibElement) -> dict[str, AlertReceiverEntry]:
+    """Convert the CIB's `alerts` section into Quorate alert receivers, by name."""
+    found, names = {}, NameAllocator()
+    for alert in section.all("alert"):
+        enabled = read_nvpairs(report, "meta_attributes", alert).get("enabled")
+        if enabled is not None and enabled.as_bool is False:
+            report.mark_unused(alert, "which is disabled")
+            continue
+        if enabled is not None and enabled.as_bool:
+            report.mark_unneeded(enabled.part)
+        name, path = names.preserve(alert.take("id"), report, alert), alert.take("path")
+        found[name] = AlertReceiverEntry(mode="command", target=path, user=ALERT_AGENT_USER)
+        report.mark_imported(alert, f"alert receiver {name}")
+        report.mark_changed(alert, warning("import_alert_data", name=name, program=path, user=ALERT_AGENT_USER))
+        for recipient in alert.all("recipient"):
+            report.mark_skipped(recipient, warning("import_recipient", recipient=recipient.take("value"), name=name))
+        for pair in read_nvpairs(report, "instance_attributes", alert).values():  # any value can be a secret
+            report.mark_skipped(pair.part, warning("import_setting", setting=pair.name, name=alert.title))
+    return found
+
+
+def _make_cloud_addresses_routed(drafts: DraftConfiguration) -> None:
+    """Switch the virtual IPs of groups with a cloud resource from ARP to routed mode.
+
+    Also add a virtual IP resource for each address that the cloud agent used to configure itself.
+    """
+    for name, group in drafts.groups.items():
+        members = {member: drafts.resources[member] for member in group.members}
+        if not any(one.type in {"cloud_address", "probe_port"} for one in members.values()):
+            continue
+        addresses = [one for one in members.values() if one.type == "ip_address"]
+        for one in addresses:
+            one.properties = {"address": one.properties.get("address"), "mode": "routed"}
+        for member, one in members.items():
+            address = one.properties.get("address")
+            if one.type == "cloud_address" and all(other.properties["address"] != address for other in addresses):
+                added = drafts.resource_names.allocate(f"{member}-address")
+                drafts.resources[added] = DraftResource("ip_address", {"address": address, "mode": "routed"})
+                group.members.append(added)
+                one.depends_on.append(added)
+        drafts.report.mark_changed(group.source, warning("import_routed", name=name))
+
+
+def _complete_drbd_resources(drafts: DraftConfiguration, disks: Mapping[str, str], nodes: list[str]) -> None:
+    """Set the minor number and nodes of imported DRBD resources. `disks` maps their names to DRBD's names.
+
+    The CIB does not contain the minor number, so it is taken from the resources that use the device. Paths under
+    /dev/drbd/by-res are rewritten to use the number, because only drbdadm's files know those names.
+    """
+    used = {int(number) for one in drafts.resources.values() for number in _numbers(one.properties)}
+    free = (number for number in itertools.count() if number not in used)
+    for name, own_name in disks.items():
+        group = drafts.groups[group_name := drafts.group_of(name)]
+        users = [drafts.resources[member].properties for member in group.members]
+        numbers = {int(number) for properties in users for number in _numbers(properties)}
+        minor = min(numbers) if numbers else next(free)
+        drafts.resources[name].properties["minor"] = minor
+        links = {f"/dev/drbd/by-res/{own_name}", f"/dev/drbd/by-res/{own_name}/0"}
+        for properties in users:
+            properties.update(
+                {key: drbd_device_path(minor) for key, value in properties.items() if str(value) in links}
+            )
+        has_more = any(str(value).startswith("/dev/drbd/") for properties in users for value in properties.values())
+        if has_more or len(numbers) > 1 or len(disks.keys() & group.members) > 1:
+            drafts.report.mark_changed(group.source, warning("import_several_disks", name=name, group=group_name))
+        owners = [node for node in nodes if node not in group.banned]
+        drafts.resources[name].possible_owners = owners
+        if len(owners) != 2:
+            drafts.report.mark_changed(group.source, warning("import_disk_nodes", name=name))
+
+
+def _numbers(properties: Mapping[str, object]) -> list[str]:
+    return [found[1] for value in properties.values() if (found := re.fullmatch(r"/dev/drbd([0-9]{1,3})", str(value)))]

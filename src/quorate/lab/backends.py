@@ -27,7 +27,7 @@ from quorate.runtime.command_lines import python_module_argv
 
 PROCESS_MODULES: Final = {
     "sentinel": "quorate.node.sentinel.sentinel",
-    "service": "quorate.node.daemon.main",
+    "daemon": "quorate.node.daemon.main",
     "host": "quorate.resource_host",
     "console": "quorate.web.server",
     "storage": "quorate.node.quorum.storage_process",

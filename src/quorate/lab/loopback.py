@@ -38,7 +38,8 @@ _ON: Final = "on"
 def limitations() -> list[str]:
     """Return messages for the user on what a lab without namespaces cannot do, and why."""
     limits = (
-        f"This lab has no network namespaces, because {namespaces_unavailable_reason() or 'you have used --loopback'}. All nodes "
+        "This lab has no network namespaces, because "
+        f"{namespaces_unavailable_reason() or 'you have used --loopback'}. All nodes "
         "use loopback addresses of this machine. IP address resources do not work, and connections cannot be cut."
     )
     return [limits] if can_use_pid_namespaces() else [limits, WEAK_ISOLATION_WARNING]

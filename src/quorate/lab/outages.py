@@ -5,9 +5,9 @@ ends when the first one after it was *answered*. So an outage is never underesti
 tick plus one response time, which are below the threshold. `unprobed_ms` is the longest time within an outage in which
 the prober sent nothing. If it is large, the host was busy, and the service may not have been interrupted.
 
-To detect split brain, a node's responses that are at most `MAX_ACTIVE_GAP_MS` apart form a period. The node was certainly
-active from the period's first response to its last request. If another node served a request within that time, both
-were active. Moving a group away and back takes longer than `MAX_ACTIVE_GAP_MS`.
+To detect split brain, a node's responses that are at most `MAX_ACTIVE_GAP_MS` apart form a period. The node was
+certainly active from the period's first response to its last request. If another node served a request within that
+time, both were active. Moving a group away and back takes longer than `MAX_ACTIVE_GAP_MS`.
 """
 
 from __future__ import annotations

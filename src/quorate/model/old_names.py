@@ -135,7 +135,10 @@ ALERT_KINDS: Final = {
 
 
 def current_property_name(owner: str, key: str) -> str:
-    """Return the current name for a deprecated property name, such as `mode@n2` for `way@n2`. Other keys are unchanged."""
+    """Return the current name for a deprecated property name, such as `mode@n2` for `way@n2`.
+
+    Other keys are unchanged.
+    """
     return _translate(PROPERTIES.get(owner, {}), key)
 
 

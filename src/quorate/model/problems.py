@@ -138,7 +138,10 @@ class Refused(Exception):
 
 
 def deprecation_warnings(owner: str, keys: Iterable[str], where: str = "properties") -> tuple[Problem, ...]:
-    """Return a warning for each of these property names that is deprecated. `owner` is a key of `old_names.PROPERTIES`."""
+    """Return a warning for each of these property names that is deprecated.
+
+    `owner` is a key of `old_names.PROPERTIES`.
+    """
     names = ((key, current_property_name(owner, key)) for key in keys)
     return tuple(
         warning("name_deprecated", where=f"{where}.{old}", old=old, new=new) for old, new in names if old != new

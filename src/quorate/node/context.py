@@ -21,13 +21,14 @@ from quorate.core.network.discovery import networks_without_heartbeats, timings_
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.node.config.identity import Identity, SavedCluster
+from quorate.node.config.identity import Identity, SavedCluster, save_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
-from quorate.node.saved_cluster_file import SavedClusterFile
+from quorate.node.log import log
 from quorate.ports.store import Store
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import Supervisor
+from quorate.runtime.threads import in_thread
 from quorate.telemetry import Measurements
 from quorate.wire import sentinel_channel as channel
 
@@ -63,7 +64,7 @@ class NodeContext:
         self.node = identity.node
         self.saved_cluster = saved_cluster
         """The cluster's nodes, users and settings as last saved. The daemon uses them until it has read the store."""
-        self.saved_cluster_file = SavedClusterFile(file_paths, saved_cluster)
+        self.saved_cluster_file = _SavedClusterFile(file_paths, saved_cluster)
         self.supervisor = Supervisor()
         """Receives the errors of all non-essential tasks."""
         self.membership = membership
@@ -230,3 +231,45 @@ class NodeContext:
         if due_s - loop.time() > interval_s / 10:
             await asyncio.sleep(due_s - loop.time())
         self._checked_after[task] = self._steps
+
+
+class _SavedClusterFile:
+    """Writes the cluster's node list, users and settings to the local disk in the background.
+
+    The write runs in a thread: all nodes receive a change at the same time, and slow disks must not stall them all.
+    """
+
+    def __init__(self, file_paths: FilePaths, saved: SavedCluster) -> None:
+        self._file_paths = file_paths
+        self.saved = saved
+        """The content that is on disk."""
+        self._newest = saved
+        self._changed = asyncio.Event()
+        self._settled = asyncio.Event()
+        self._settled.set()
+
+    def update(self, content: SavedCluster) -> None:
+        """Queue new content for `run` to write."""
+        self._newest = content
+        self._settled.clear()
+        self._changed.set()
+
+    async def flush(self) -> None:
+        """Wait until the latest content is on disk, or its write has failed."""
+        await self._settled.wait()
+
+    async def run(self) -> None:
+        """Write the file whenever `update` has queued new content. Never returns."""
+        while True:
+            self._changed.clear()
+            content = self._newest
+            try:
+                if content != self.saved:
+                    await in_thread(save_cluster, self._file_paths, content)
+                    self.saved = content
+            except OSError as problem:  # the next start reads the last saved content
+                log.warning("node list", detail=f"the copy of the node list cannot be written: {problem}")
+            finally:
+                if not self._changed.is_set():
+                    self._settled.set()
+            await self._changed.wait()

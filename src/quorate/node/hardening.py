@@ -1,7 +1,7 @@
 """Protect the sentinel from running out of memory, CPU time and file descriptors.
 
-`log` writes the sentinel's log, and `acquire_process_lock` ensures that only one sentinel runs. The sentinel imports this
-module, so it uses only the standard library.
+`log` writes the sentinel's log, and `acquire_process_lock` ensures that only one sentinel runs. The sentinel imports
+this module, so it uses only the standard library.
 """
 
 from __future__ import annotations

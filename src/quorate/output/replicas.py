@@ -3,11 +3,19 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime
+from typing import Final
 
 from quorate.model.resources.replication import BackupTimes
 from quorate.model.text.formatting import format_time_span, humanize_identifier, join_names
 from quorate.output.page import Section, Table
 from quorate.schema.objects import GroupView, ReplicationView, ReplicaView
+
+_LABELS: Final = {"complete": "in sync", "answered": "responding", "silent": "unreachable"}
+
+
+def replica_state_label(role: str) -> str:
+    """Return a replica's state as users read it. The API keeps the words of 1.x, whose upgrade command parses them."""
+    return _LABELS.get(role) or humanize_identifier(role)
 
 
 def replicas_section(found: ReplicationView | None) -> tuple[Section, ...]:
@@ -15,7 +23,7 @@ def replicas_section(found: ReplicationView | None) -> tuple[Section, ...]:
     if found is None:
         return ()
     rows = tuple(
-        (one.node, humanize_identifier(one.role), lag_text(one), replica_notes_text(one)) for one in found.replicas
+        (one.node, replica_state_label(one.role), lag_text(one), replica_notes_text(one)) for one in found.replicas
     )
     heads = ("node", "replica", "behind", "note")
     shown = [column for column in range(len(heads)) if any(row[column] for row in rows)]
@@ -46,7 +54,7 @@ def backups_text(times: BackupTimes | None) -> str:
 
 def _in_short(replica: ReplicaView) -> str:
     behind = f" ({lag_text(replica)} behind)" if replica.lag is not None and replica.lag.size_bytes else ""
-    return f"{replica.node} {'down' if replica.role == 'node_down' else humanize_identifier(replica.role)}{behind}"
+    return f"{replica.node} {'down' if replica.role == 'node_down' else replica_state_label(replica.role)}{behind}"
 
 
 def lag_text(replica: ReplicaView) -> str:

@@ -68,15 +68,15 @@ class Store(Protocol):
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """Atomically apply all writes if all guards hold, and otherwise none.
 
-        Raises StoreUnavailable (certainly not executed), CommitOutcomeUnknown (timeout or lost response after the request was
-        sent), StoreRefused or StoreAlarm. The request is never retried automatically.
+        Raises StoreUnavailable (certainly not executed), CommitOutcomeUnknown (timeout or lost response after the
+        request was sent), StoreRefused or StoreAlarm. The request is never retried automatically.
         """
         ...
 
     def watch(self, prefix: str, *, after_revision: int) -> AsyncIterator[WatchBatch]:
         """Yield every change of keys under `prefix` after `after_revision`, in order, without gaps or duplicates.
 
-        After a lost connection, the watch reconnects and resumes. Raises RevisionCompacted if it cannot resume. It periodically
-        yields an empty batch as a progress notification.
+        After a lost connection, the watch reconnects and resumes. Raises RevisionCompacted if it cannot resume. It
+        periodically yields an empty batch as a progress notification.
         """
         ...

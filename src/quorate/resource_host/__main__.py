@@ -14,9 +14,10 @@ from pathlib import Path
 
 from quorate.adapters.process.capabilities import UNNEEDED_CAPABILITIES
 from quorate.adapters.process.syscalls import drop_capabilities
-from quorate.resource_host.pausable_loop import PausableLoop
 from quorate.resource_host.runner import ResourceHostRunner
 from quorate.resource_host.settings import HostSettings
+from quorate.runtime.clock import running_time_s
+from quorate.runtime.overriding import override
 from quorate.wire.host_channel import EXIT_USAGE
 from quorate.wire.lease_page import BadLeasePage
 
@@ -87,8 +88,17 @@ async def _serve(settings: HostSettings) -> None:
     os._exit(status)
 
 
+class _PausableLoop(asyncio.SelectorEventLoop):
+    """An event loop whose timers and timeouts, including those of resource types, exclude time spent suspended."""
+
+    @override
+    def time(self) -> float:
+        """Return the time of the loop, in seconds."""
+        return running_time_s(super().time)
+
+
 if __name__ == "__main__":
     with contextlib.suppress(OSError):  # a container may forbid the call
         drop_capabilities(UNNEEDED_CAPABILITIES)  # resource programs regain all capabilities when they start
-    with asyncio.Runner(loop_factory=PausableLoop) as loop:
+    with asyncio.Runner(loop_factory=_PausableLoop) as loop:
         loop.run(_serve(_settings(sys.argv[1:])))

@@ -1,8 +1,8 @@
 """Run a resource host, which receives the daemon's commands, runs resource types, and sends reports.
 
-`resource_host.server` receives the commands. `ResourceHostRunner` checks each command's fencing token, and rejects commands that
-are older than the newest one. Each resource has its own instance with a state machine. A resource host knows no groups,
-dependencies or policies: it executes commands as long as the lease is valid.
+`resource_host.server` receives the commands. `ResourceHostRunner` checks each command's fencing token, and rejects
+commands that are older than the newest one. Each resource has its own instance with a state machine. A resource host
+knows no groups, dependencies or policies: it executes commands as long as the lease is valid.
 
 If the daemon disconnects, the resources keep running. When the lease expires, the sentinel freezes the resource host.
 Otherwise every resource is terminated immediately, and none comes online until there is a new lease. On SIGTERM, the

@@ -1,7 +1,8 @@
 """Find and stop OCF resources that were left running on this node (decision 0208).
 
-The daemon requests that with `FindRunningResource`, for resources that should not be running here. After a resource host dies, its
-successor does it unprompted, and reports these resources as stopping, so their groups cannot start elsewhere meanwhile.
+The daemon requests that with `FindRunningResource`, for resources that should not be running here. After a resource
+host dies, its successor does it unprompted, and reports these resources as stopping, so their groups cannot start
+elsewhere meanwhile.
 """
 
 from __future__ import annotations

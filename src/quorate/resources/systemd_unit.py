@@ -121,7 +121,8 @@ def unit_type(type_name: str) -> type[SystemdUnit]:
     manifest = Manifest(
         name=f"{SYSTEMD_TYPE_PREFIX}{name}",
         display_name=f"systemd unit {name}",
-        description=f"The systemd unit {name}{SERVICE_UNIT_SUFFIX}. The resource is online while systemd says that it is active.",
+        description=f"The systemd unit {name}{SERVICE_UNIT_SUFFIX}. The resource is online while systemd says "
+        "that it is active.",
         handle_kinds=("unit",),
         can_have_copies=True,
         can_be_suspended=True,

@@ -217,8 +217,8 @@ async def start_child_program(
 ) -> Process:
     """Start a long-running subprocess that is killed if this process exits. Raises OSError.
 
-    Stop it with `stop_child_program`. It writes to `output`, or inherits stdout and stderr. With `line_bytes`, it has no
-    terminal and is connected through pipes, for lines of at most this length.
+    Stop it with `stop_child_program`. It writes to `output`, or inherits stdout and stderr. With `line_bytes`, it has
+    no terminal and is connected through pipes, for lines of at most this length.
     """
     import asyncio
 

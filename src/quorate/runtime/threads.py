@@ -1,7 +1,7 @@
 """Run blocking calls in threads, so that low-priority work never delays important work.
 
-A task can have a `ThreadLimiter`, which limits how many threads it and its child tasks use. A task without one gets a thread
-immediately, which suits a failover and single-purpose processes.
+A task can have a `ThreadLimiter`, which limits how many threads it and its child tasks use. A task without one gets a
+thread immediately, which suits a failover and single-purpose processes.
 
 Threads cannot be cancelled. So blocking code polls `raise_if_cancelled`, and keeps its slot until it returns. Long
 computations for a caller belong in a worker process (`ports.worker`).

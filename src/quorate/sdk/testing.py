@@ -161,7 +161,10 @@ class EventLoopBlocked(BaseException):
 
 @contextlib.contextmanager
 def abort_if_blocked(limit_s: float) -> Iterator[None]:
-    """Raise EventLoopBlocked inside the `with` block if it runs for longer than `limit_s`. Works only in the main thread."""
+    """Raise EventLoopBlocked inside the `with` block if it runs for longer than `limit_s`.
+
+    Works only in the main thread.
+    """
 
     def interrupt(*_: object) -> NoReturn:
         raise EventLoopBlocked
@@ -185,7 +188,8 @@ async def _with_timeout(rule: str, calls: str, work: Awaitable[T]) -> T:
                 return await work
     except TimeoutError:
         words = (
-            f"did not return within {CHECK_TIMEOUT_S:g} s; if it waits for its program, use `quorate resource type check "
+            f"did not return within {CHECK_TIMEOUT_S:g} s; if it waits for its program, use `quorate resource "
+            "type check "
             "--lab`"
         )
         raise _TimedOut(rule, f"{calls}: {words}") from None

@@ -7,9 +7,11 @@ come from the same origin.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import re
 from collections.abc import Awaitable, Callable
 from pathlib import Path
+from typing import Final
 from urllib.parse import quote
 
 from starlette.applications import Starlette
@@ -35,19 +37,19 @@ from quorate.schema.incidents import IncidentList, IncidentView
 from quorate.schema.networks import HeartbeatPathMatrix
 from quorate.schema.objects import GroupView, InterfaceList, NodeView, PlacementOptionsList, ResourceView, WhoAmI
 from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse
+from quorate.schema.support import ResourceLog
 from quorate.web.change_pages import ChangePages
 from quorate.web.daemon_client import DaemonClient, RequestFailed, history_or_empty, view_or_none
 from quorate.web.dialogs import CHANGE_WAIT_S, DialogHandler
 from quorate.web.health_pages import HealthPages
 from quorate.web.live import LiveUpdates
-from quorate.web.logs import log_tail, read_log
 from quorate.web.pages.dialog import undo_path
 from quorate.web.pages.groups import group_list_page, group_page, has_node_columns
 from quorate.web.pages.networks import networks_page
 from quorate.web.pages.nodes import node_page, node_rows
 from quorate.web.pages.overview import intentionally_stopped_groups, overview, problem_groups
 from quorate.web.pages.pagination import CURSOR_PARAMETER, MAX_ROWS_PER_PAGE, page_links
-from quorate.web.pages.problem_panel import ProblemPanel, failed_resource, group_panel, log_excerpt
+from quorate.web.pages.problem_panel import LogExcerpt, ProblemPanel, failed_resource, group_panel, log_excerpt
 from quorate.web.pages.quorum import quorum_page
 from quorate.web.pages.resources import resource_page
 from quorate.web.pages.search import find_action, find_objects, find_page, find_settings, split_settings_query
@@ -64,6 +66,10 @@ from quorate.web.wizards import WizardPages
 
 Page = Callable[[Request, str], Awaitable[Response]]
 DialogPage = Callable[[Request, str, dict[str, str]], Awaitable[Response]]
+TAIL_LINES: Final = 5
+TAIL_TIMEOUT_S: Final = 2.0
+"""Timeout for fetching the log excerpt that is embedded in a page. A slow node must not delay the page."""
+MAX_LINES: Final = 200
 
 
 class Console:
@@ -207,10 +213,12 @@ class Console:
             else None
         )
         content = overview(summary, last, changes, dict(zip(names, found, strict=True)))
-        troubles = await asyncio.gather(
+        panels = await asyncio.gather(
             *(self._problem_panel(session, summary, group) for group in problem_groups(summary))
         )
-        return self._renderer.show("overview.html", session, summary, "overview", content=content, troubles=troubles)
+        return self._renderer.show(
+            "overview.html", session, summary, "overview", content=content, problem_panels=panels
+        )
 
     async def _problem_panel(self, session: str, summary: ClusterSummary, group: GroupView) -> ProblemPanel | None:
         """Return None if the group has been deleted in the meantime."""
@@ -219,7 +227,7 @@ class Console:
             found = await self._daemon.read(session, path, GroupExplanation)
         except RequestFailed:
             return None
-        log = await log_tail(self._daemon, session, summary, failed_resource(group.resources))
+        log = await _log_tail(self._daemon, session, summary, failed_resource(group.resources))
         return group_panel(summary, group, found, log)
 
     async def _groups(self, request: Request, session: str) -> Response:
@@ -246,7 +254,7 @@ class Console:
             self._daemon.history(session, limit="6", object=name),
             self._daemon.read(session, "/v1/incidents", IncidentList, group=name, limit="6"),
         )
-        log = await log_tail(self._daemon, session, summary, failed_resource(group.resources))
+        log = await _log_tail(self._daemon, session, summary, failed_resource(group.resources))
         content = group_page(summary, group, found, dependencies, changes, incidents, log)
         month = await self._health.this_month(session, summary.me, group.name)
         return self._renderer.show("group.html", session, summary, "groups", content=content, month=month)
@@ -261,7 +269,7 @@ class Console:
             self._daemon.read(session, f"{path}/impact", OfflineImpactView),
             self._daemon.history(session, limit="6", object=name),
         )
-        log = await log_tail(self._daemon, session, summary, failed_resource((resource,)))
+        log = await _log_tail(self._daemon, session, summary, failed_resource((resource,)))
         content = resource_page(summary, resource, found, impact, changes, log)
         return self._renderer.show("resource.html", session, summary, "groups", content=content)
 
@@ -270,7 +278,7 @@ class Console:
         summary, resource = await asyncio.gather(
             self._renderer.summary(session), self._daemon.read(session, path, ResourceView)
         )
-        log = log_excerpt(summary.clock, resource, await read_log(self._daemon, session, resource))
+        log = log_excerpt(summary.clock, resource, await _read_log(self._daemon, session, resource))
         return self._renderer.show("log.html", session, summary, "groups", resource=resource, log=log)
 
     async def _find(self, request: Request, session: str) -> Response:
@@ -397,3 +405,22 @@ class Console:
     async def _keys(self, request: Request, session: str) -> Response:
         del request
         return self._renderer.show("keys.html", session, await self._renderer.summary(session), "more")
+
+
+async def _read_log(daemon: DaemonClient, session: str, resource: ResourceView, lines: int = MAX_LINES) -> ResourceLog:
+    """Return a resource's newest log lines. Raises RequestFailed."""
+    path = f"/v1/resources/{quote(resource.full_name, safe='')}/log"
+    return await daemon.read(session, path, ResourceLog, limit=str(lines))
+
+
+async def _log_tail(
+    daemon: DaemonClient, session: str, summary: ClusterSummary, resource: ResourceView | None
+) -> LogExcerpt | None:
+    """Return the last log lines of `resource`, or None if it is None or the user only has the viewer role."""
+    if resource is None or summary.me.role == "viewer":
+        return None
+    found = None
+    with contextlib.suppress(TimeoutError, RequestFailed):
+        async with asyncio.timeout(TAIL_TIMEOUT_S):
+            found = await _read_log(daemon, session, resource, TAIL_LINES)
+    return log_excerpt(summary.clock, resource, found)

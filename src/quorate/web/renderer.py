@@ -10,7 +10,7 @@ from starlette.responses import HTMLResponse, Response
 from quorate.model.text.formatting import capitalize_sentence, format_duration_ms, humanize_identifier, join_names
 from quorate.output.actions import menu_actions
 from quorate.output.cluster_summary import MAX_VOTER_DOTS, ClusterSummary, summarize
-from quorate.output.replicas import backups_text
+from quorate.output.replicas import backups_text, replica_state_label
 from quorate.output.times import DisplayClock, month_name
 from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import WhoAmI
@@ -33,20 +33,21 @@ class Renderer:
     ) -> None:
         self._daemon, self._views, self._status_cache, self._results = daemon, views, status_cache, results
         self._templates = create_environment()
-        self._templates.filters["listed"] = join_names
+        self._templates.filters["join_names"] = join_names
         self._templates.filters["capitalize_first"] = capitalize_sentence
         self._templates.filters["backups_text"] = backups_text
+        self._templates.filters["replica_state_label"] = replica_state_label
         self._templates.filters |= {"readable": humanize_identifier, "seconds": format_duration_ms, "month": month_name}
         self._templates.globals.update(
-            mark=drawing.state_icon,
+            state_icon=drawing.state_icon,
             icon=drawing.icon,
-            seat=drawing.role_icon,
-            voters=drawing.voter_dots,
+            role_icon=drawing.role_icon,
+            voter_dots=drawing.voter_dots,
             tree=drawing.dependency_tree,
-            course=drawing.phase_bar,
+            phase_bar=drawing.phase_bar,
             remedy_of=parse_remedy,
-            acts_of=menu_actions,
-            MOST_DOTS=MAX_VOTER_DOTS,
+            menu_actions=menu_actions,
+            MAX_DOTS=MAX_VOTER_DOTS,
         )
 
     async def summary(self, session: str) -> ClusterSummary:
@@ -62,8 +63,8 @@ class Renderer:
 
     def show(self, template: str, session: str, summary: ClusterSummary, section: str, /, **values: object) -> Response:
         """Render a page in the layout. `section` is its menu section."""
-        own, result = csrf_token(session), self._results.get(session)
-        return self.render(template, 200, summary=summary, section=section, own_text=own, result=result, **values)
+        token, result = csrf_token(session), self._results.get(session)
+        return self.render(template, 200, summary=summary, section=section, csrf_token=token, result=result, **values)
 
     def render(self, template: str, status: int, /, **values: object) -> Response:
         """Render a page without the layout."""

@@ -36,7 +36,7 @@ def csrf_token(session: str) -> str:
 async def passes_csrf_check(request: Request, session: str) -> bool:
     """Return True if the form is same-origin and has this session's CSRF token."""
     form = await read_form(request)
-    return is_same_origin(request) and hmac.compare_digest(form.get("own_text", ""), csrf_token(session))
+    return is_same_origin(request) and hmac.compare_digest(form.get("csrf_token", ""), csrf_token(session))
 
 
 async def read_form(request: Request) -> dict[str, str]:

@@ -20,7 +20,7 @@ SESSION_COOKIE_NAME: Final = "__Host-quorate"
 
 SAVED_FIELD_PREFIX: Final = "typed."
 """Name prefix of the fields that the user had filled in before the session expired."""
-UNSAVED_FIELDS: Final = frozenset({"own_text", "seen", "do"})
+UNSAVED_FIELDS: Final = frozenset({"csrf_token", "seen", "do"})
 """Fields that are not carried over to a new session, so the user sees the preview again before any change."""
 
 
@@ -52,7 +52,7 @@ class SignInPages:
         return self._continue(session, request.url.path, await _user_input(request), 403)
 
     def _continue(self, session: str, back: str, typed: dict[str, str], status: int = 200) -> Response:
-        return self._renderer.render("continue.html", status, back=back, typed=typed, own_text=csrf_token(session))
+        return self._renderer.render("continue.html", status, back=back, typed=typed, csrf_token=csrf_token(session))
 
     async def is_valid_session(self, session: str) -> bool:
         """Return False if the daemon no longer accepts this session."""

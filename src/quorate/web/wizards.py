@@ -225,5 +225,5 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
 
 def _hidden_fields(answers: Mapping[str, str], shown: set[str]) -> dict[str, str]:
     """Return the form values that the next page does not show, and must carry in hidden fields."""
-    left_out = {"step", "shown", "exclude", "back_to", "do", "seen", "own_text", "reason", *shown}
+    left_out = {"step", "shown", "exclude", "back_to", "do", "seen", "csrf_token", "reason", *shown}
     return {name: value for name, value in answers.items() if name not in left_out}

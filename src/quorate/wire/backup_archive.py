@@ -1,7 +1,7 @@
 """Read and write a backup as a tar archive of three files.
 
 In order: `manifest.json` describes the backup and has the SHA-256 of `entries.jsonl`. `entries.jsonl` has one store key
-per line, with its value in base64. `END_MARKER_FILE` has the SHA-256 of the manifest, and marks the end.
+per line, with its value in base64. `COMPLETE` has the SHA-256 of the manifest, and marks the end.
 
 The whole archive is verified before its content is returned, and a truncated or modified one is rejected with the
 reason (DB-07). Only exactly this layout is read, because `tarfile` would also expand sparse files, which can be larger

@@ -1,7 +1,7 @@
 """The protocol between the daemon and a resource host.
 
-The daemon sends `ResourceHostCommand`s, and the host sends `ResourceHostReport`s. Each message is JSON, tagged by the field `kind`, after a
-4-byte big-endian length. A `Decoder` parses the stream.
+The daemon sends `ResourceHostCommand`s, and the host sends `ResourceHostReport`s. Each message is JSON, tagged by the
+field `kind`, after a 4-byte big-endian length. A `Decoder` parses the stream.
 
 The host listens on `<run>/hosts/<name>.sock`, and the daemon connects. Every connection starts with the host's
 `InventoryReport`, so that a restarted daemon can adopt the running resources. Several connections may coexist, such as

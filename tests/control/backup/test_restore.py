@@ -414,7 +414,8 @@ def with_records(archive: bytes, *records: tuple[str, Value | bytes]) -> bytes:
 def hostile(world: NodeInMemory) -> tuple[tuple[str, Value], ...]:
     web = world.group_id("web")
     program = ResourceSpec(
-        id="r", name="bad\x1b", type="generic_application", group=web, stored_properties={"no_such": 1}, restart_threshold=-5,
+        id="r", name="bad\x1b", type="generic_application", group=web, stored_properties={"no_such": 1},
+        restart_threshold=-5,
         depends_on=(("gone",),), checkpoints=(Checkpoint(id="c", path="/etc/ssh"),), retry_period_on_failure_ms=5,
     )  # fmt: skip
     pdu = FenceDevice(name="pdu", agent="../../tmp/x", plugs={"2": "a\nb"}, parameters={"action": "on"}, level=99)

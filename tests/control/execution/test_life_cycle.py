@@ -272,7 +272,10 @@ async def test_copy_of_a_resource_has_the_same_settings_but_is_offline(world: No
     assert first is not None
     assert second is not None
     (point,) = second.checkpoints
-    assert replace(second, id=first.id, name="a", checkpoints=first.checkpoints, stored_properties=first.properties) == first
+    assert (
+        replace(second, id=first.id, name="a", checkpoints=first.checkpoints, stored_properties=first.properties)
+        == first
+    )
     assert (point.path, point.secret) == ("/srv/a", True)
     assert point.id != first.checkpoints[0].id
     assert second.properties == {**first.properties, "command_line": "/bin/sleep 8"}

@@ -267,7 +267,8 @@ def test_quorum_storage_is_not_claimed_while_its_holder_has_the_lock() -> None:
 def test_starting_node_claims_the_quorum_storage_only_if_it_hears_no_active_node() -> None:
     def mode(**fields: object) -> str:
         usual: dict[str, object] = {
-            "here": True, "leaving": False, "lease_held": False, "may_run": True, "alone_for_s": 0.0, "timings": FAST_TIMINGS,
+            "here": True, "leaving": False, "lease_held": False, "may_run": True, "alone_for_s": 0.0,
+            "timings": FAST_TIMINGS,
         }  # fmt: skip
         return desired_control_mode(**{**usual, **fields})  # type: ignore[arg-type]
 

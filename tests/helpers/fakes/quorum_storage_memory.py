@@ -109,7 +109,7 @@ class MemoryStorageAccess:
 
 
 class MemoryControl:
-    """Implements `Control` for a node that has claimed the storage in memory."""
+    """Implements `QuorumStorageHandle` for a node that has claimed the storage in memory."""
 
     def __init__(self, way: MemoryStorageAccess, claim: StorageClaim) -> None:
         self._way = way
@@ -127,7 +127,7 @@ class MemoryControl:
         self._way.storage.claim = self.claim
 
     async def has_member(self, name: str) -> bool:
-        """See `Control.has_member`."""
+        """See `QuorumStorageHandle.has_member`."""
         if not self._owns():
             raise StorageLost("control is lost")
         return name in self._way.storage.members

@@ -37,8 +37,8 @@ FIRST_REVISION = 1
 """The revision of a database to which nothing was ever written, as in etcd."""
 
 MAX_TXN_OPS = 2048
-"""The largest number of guards, and also of writes, in one transaction. `adapters.etcd.member_config` sets the same value
-with --max-txn-ops."""
+"""The largest number of guards, and also of writes, in one transaction. `adapters.etcd.member_config` sets the same
+value with --max-txn-ops."""
 
 MAX_REQUEST_BYTES = 1_572_864
 """Largest size of the keys and values in one transaction. The default of etcd for a request is 1.5 MiB."""
@@ -84,8 +84,8 @@ class MemoryEngine:
     def changes_after(self, revision: int, prefix: str = "") -> tuple[WatchBatch, ...]:
         """Return the changes that a watch at `revision` has not seen yet: one batch per revision that changed `prefix`.
 
-        The result is complete up to `self.position`. Raises RevisionCompacted if a change after `revision` may be deleted from
-        the history.
+        The result is complete up to `self.position`. Raises RevisionCompacted if a change after `revision` may be
+        deleted from the history.
         """
         if revision < self.compacted_revision:
             raise RevisionCompacted(self.compacted_revision)
@@ -100,8 +100,8 @@ class MemoryEngine:
     def compact(self, revision: int) -> None:
         """Delete the history up to and including `revision`.
 
-        The items stay, and a watch after `revision` still works. Raises RevisionCompacted if the history up to `revision` is
-        already deleted, and StoreRefused if `revision` does not exist yet.
+        The items stay, and a watch after `revision` still works. Raises RevisionCompacted if the history up to
+        `revision` is already deleted, and StoreRefused if `revision` does not exist yet.
         """
         if revision <= self.compacted_revision:
             raise RevisionCompacted(self.compacted_revision)

@@ -20,15 +20,16 @@ import click
 import msgspec
 from pages.type_reference_page import PAGE
 
-from quorate import client, model, wire
+from quorate import client, model, node, resource_host, resources, wire
 from quorate.api.openapi.document import build_openapi_document
 from quorate.cli.deprecated_names import replace_deprecated_names
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.main import main
 from quorate.core.authority.messages import Unsettled
 from quorate.core.authority.timings import Timings
-from quorate.model.base import LocalValue, MutableState
+from quorate.model.base import LocalValue, MutableState, Value
 from quorate.model.common_properties import PROPERTY_SCHEMAS
+from quorate.model.old_names import current_property_name
 from quorate.node.config.settings import Settings
 from quorate.node.sentinel.hand_over import ShutdownState
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
@@ -58,11 +59,15 @@ def current() -> Names:
 
 
 def renamed(before: Names) -> Names:
-    """Return the promised names with the current name of each command and option. `model/old_names.py` has both."""
+    """Return the promised names with the current name of each command, option and property.
+
+    `model/old_names.py` has both.
+    """
     found: Names = {}
     for place, names in before.items():
         if not place.startswith("quorate "):
-            found[place] = names
+            owner = "alert receiver" if place == "configuration file AlertReceiverEntry" else place
+            found[place] = {current_property_name(owner.removeprefix("properties of a "), name) for name in names}
             continue
         _, path = leaf_of(replace_deprecated_names(main, place.split()[1:])[0])
         options = {replace_deprecated_names(main, [*path, name])[0][-1] for name in names}
@@ -128,12 +133,12 @@ def _encodings() -> Places:
 
     If you rename or move such a class, rename its key in the list. To rename a field, give it `field(name="old")`.
     """
-    for package in (model, wire):
+    for package in (model, wire, node, resource_host, resources):
         for found in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
-            module = importlib.import_module(found.name)
+            module = importlib.import_module(found.name.removesuffix(".__main__"))
             for name, kind in inspect.getmembers(module, inspect.isclass):
                 is_encoded = kind.__module__ == found.name and not issubclass(kind, LocalValue | MutableState)
-                if is_encoded and issubclass(kind, msgspec.Struct):
+                if is_encoded and issubclass(kind, msgspec.Struct if package is wire else Value):
                     tag = kind.__struct_config__.tag
                     yield f"encoding {found.name}.{name}", (*kind.__struct_encode_fields__, *[f"tag={tag}"] * bool(tag))
     # The sentinel encodes dataclasses, its messages with their class names.

@@ -65,8 +65,8 @@ def solve(
 ) -> str:
     """Wait until the status of a node shows a problem, do what the remedy says, and wait until the problem is gone.
 
-    `by_hand` does the part of the remedy that no command can do, for example the repair of a cable. `mode` is the number
-    of the chosen way. Return everything that the administrator has read.
+    `by_hand` does the part of the remedy that no command can do, for example the repair of a cable. `mode` is the
+    number of the chosen way. Return everything that the administrator has read.
     """
     seen: list[str | None] = [None]
 

@@ -54,9 +54,9 @@ async def job(replica: Postgresql, action: Any, **details: Any) -> DatabaseJobSt
     """Run a job as the command line does, and return its result. Raise ResourceFailed."""
     request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=str(next(_NUMBERS)), action=action, **details))
     async with asyncio.timeout(3 * TIMEOUT_S):
-        while not (
+        while not (  # noqa: ASYNC110
             state := msgspec.convert(await replica.control(DATABASE_JOB_OPERATION, request), DatabaseJobStatus)
-        ).is_done:  # noqa: ASYNC110
+        ).is_done:
             await asyncio.sleep(0.05)
     return state
 

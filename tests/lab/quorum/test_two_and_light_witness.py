@@ -207,7 +207,7 @@ def test_status_says_that_a_change_of_votes_waits_for_the_light_witness(two: Sce
     (other,) = {"node1", "node2"} - {coordinator}
     for node in (1, 2):
         two.lab.set_storage(node, available=False)
-    for process in ("sentinel", "service"):
+    for process in ("sentinel", "daemon"):
         two.lab.freeze(other, process)
     two.cli(coordinator, "quorum", "set", "node_majority")
 

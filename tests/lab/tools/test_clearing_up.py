@@ -197,7 +197,7 @@ def test_lab_without_root_uses_directories_and_loopback_addresses(directory: Pat
         environment.setenv("PYTHONPATH", str(programs))
         backends.start(lab.backend, machine, python_module_argv("quorate.node.daemon.main"), tmp_path / "log")
     tick = threading.Event()
-    while not lab.status()[0][0].processes.get("service"):
+    while not lab.status()[0][0].processes.get("daemon"):
         tick.wait(0.01)
     assert lab.status()[0][0].addresses == {"loopback": f"{lab.plan.block}.1"}
     assert lab.status()[0][1].processes == {}

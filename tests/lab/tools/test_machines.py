@@ -221,15 +221,15 @@ def test_processes_of_a_node_can_be_paused_and_killed_by_role(lab: Lab) -> None:
     ):
         start(lab, 1, *python_module_argv(module))
     start(lab, 1, "etcd", "1000")
-    roles = wait_for_roles(lab, {"sentinel": 1, "service": 1, "host": 2, "etcd": 1})
-    lab.freeze(1, "service")
-    assert [role for role, pids in roles.items() if all(map(is_stopped, pids))] == ["service"]
+    roles = wait_for_roles(lab, {"sentinel": 1, "daemon": 1, "host": 2, "etcd": 1})
+    lab.freeze(1, "daemon")
+    assert [role for role, pids in roles.items() if all(map(is_stopped, pids))] == ["daemon"]
     lab.unfreeze(1)
     assert not any(is_stopped(pid) for pids in roles.values() for pid in pids)
-    lab.kill(1, ["service"])
+    lab.kill(1, ["daemon"])
     wait_for_roles(lab, {"sentinel": 1, "host": 2, "etcd": 1})
-    with pytest.raises(LabError, match="runs no service"):
-        lab.kill(1, ["service"])
+    with pytest.raises(LabError, match="runs no daemon"):
+        lab.kill(1, ["daemon"])
     lab.kill(1, ["sentinel", "host"])
     wait_for_roles(lab, {"etcd": 1})
     lab.kill(1, ["all"])

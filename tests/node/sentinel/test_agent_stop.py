@@ -49,7 +49,9 @@ class Node:
         notes = StartMarkerStore(self.paths.start_markers, self.paths.hosts, "shared")
         notes.write(spec, 1, changes_more=True)
         notes.update(replace(spec, may_use_disk=may_use_disk), set())  # the disk is added later, and removed again
-        notes.update(replace(spec, stored_properties={"at": "/changed", "stop_timeout_ms": timeout_ms}), {"stop_timeout_ms"})
+        notes.update(
+            replace(spec, stored_properties={"at": "/changed", "stop_timeout_ms": timeout_ms}), {"stop_timeout_ms"}
+        )
 
     def has_ended(self) -> bool:
         if (handle := self.handles.terminate(OtherHandle("r"))) >= 0:

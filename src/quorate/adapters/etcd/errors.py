@@ -1,8 +1,8 @@
 """Errors of etcd calls, and which of them prove that the request was not executed.
 
-`NOT_EXECUTED_MESSAGES` is derived from the transaction code of etcd 3.4 to 3.6. Once etcd has handed a proposal to Raft, no
-error proves anything: the proposal may still commit long after the response. This applies to "request timed out" in all
-its forms, "leader changed", "server stopped", "request cancelled" and a closed connection inside etcd.
+`NOT_EXECUTED_MESSAGES` is derived from the transaction code of etcd 3.4 to 3.6. Once etcd has handed a proposal to
+Raft, no error proves anything: the proposal may still commit long after the response. This applies to "request timed
+out" in all its forms, "leader changed", "server stopped", "request cancelled" and a closed connection inside etcd.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The binary, settings and command line of an etcd member. The sentinel starts and stops the process.
 
-Nobody configures etcd by hand. `etcd_argv` sets every flag that Quorate depends on, because a default that changes between
-releases could break Quorate's guarantees. etcd 3.7 renames three of them.
+Nobody configures etcd by hand. `etcd_argv` sets every flag that Quorate depends on, because a default that changes
+between releases could break Quorate's guarantees. etcd 3.7 renames three of them.
 """
 
 from __future__ import annotations

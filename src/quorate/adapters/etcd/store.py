@@ -1,8 +1,8 @@
 """The `Store` port, implemented with etcd.
 
 A commit is one etcd transaction (Txn), which reads the guarded keys if a guard fails. It is sent once, and to another
-endpoint only if the first provably executed nothing (`errors`). Otherwise it raises CommitOutcomeUnknown. A read is one Txn
-of range requests, retried until its timeout. Watches resume after a broken connection.
+endpoint only if the first provably executed nothing (`errors`). Otherwise it raises CommitOutcomeUnknown. A read is one
+Txn of range requests, retried until its timeout. Watches resume after a broken connection.
 
 Reads go through the Raft log. The cheaper ReadIndex could return stale values after a process pause or a leader change,
 in every release before 3.4.42, 3.5.28 and 3.6.9 (etcd issue 20418). A lease renewed by a stale read could give a group
@@ -134,8 +134,8 @@ class EtcdStore:
     async def watch(self, prefix: str, *, after_revision: int) -> AsyncGenerator[WatchBatch]:
         """Yield the changes under `prefix` after a revision, reconnecting as needed (see `Store.watch`).
 
-        Raises RevisionCompacted even if only one revision could be missing. Raises StoreUnavailable if there is no endpoint,
-        which happens if the quorum resource is the only voter and no node runs it.
+        Raises RevisionCompacted even if only one revision could be missing. Raises StoreUnavailable if there is no
+        endpoint, which happens if the quorum resource is the only voter and no node runs it.
         """
         watch_state = WatchState(
             prefix, generation=self.generation, after_revision=after_revision, max_lag_s=MAX_WATCH_LAG_S
@@ -158,8 +158,8 @@ class EtcdStore:
     async def compact(self, revision: int) -> None:
         """Compact the history up to `revision`.
 
-        Watches that have not reached it fail with RevisionCompacted. Raises RevisionCompacted if it is already compacted, and the
-        errors of `commit`.
+        Watches that have not reached it fail with RevisionCompacted. Raises RevisionCompacted if it is already
+        compacted, and the errors of `commit`.
         """
         try:
             await self._etcd_client.compact(revision)

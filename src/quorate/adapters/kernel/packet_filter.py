@@ -5,8 +5,8 @@ renewal extends the lease for all addresses. Without renewals, the lease's set e
 blocked, even if no Quorate process is left.
 
     AddressGuardError
-    ├── AddressGuardMissing     a table or set does not exist: never installed, or flushed by an administrator; install again
-    └── AddressGuardRefused     the kernel refuses (no permission, no nf_tables); retrying will not help
+    ├── AddressGuardMissing     a table or set does not exist: never installed, or flushed by an administrator; install
+    again └── AddressGuardRefused     the kernel refuses (no permission, no nf_tables); retrying will not help
 
 The sentinel installs, renews and revokes the guard. Resource hosts add and remove addresses. The tables stay in the
 kernel when these processes exit. Standard library only: the sentinel loads this module.
@@ -103,7 +103,10 @@ class AddressGuard(_FilterTable):
         """The nftables families that the guard covers. Without kernel support for ip6, IPv6 cannot be protected."""
 
     def install(self) -> None:
-        """Create the nftables tables, sets and rules, keeping existing addresses and lease. Raises AddressGuardRefused."""
+        """Create the nftables tables, sets and rules, keeping existing addresses and lease.
+
+        Raises AddressGuardRefused.
+        """
         self._commit(rules.build_install_messages(self._table, rules.IPV4_FAMILIES))
         try:
             self._commit(rules.build_install_messages(self._table, (rules.NFPROTO_IPV6,)))
@@ -111,7 +114,10 @@ class AddressGuard(_FilterTable):
             self._families = rules.IPV4_FAMILIES
 
     def renew(self, timeout_ms: int) -> None:
-        """Let traffic of the virtual IPs pass for the next `timeout_ms`. Raises AddressGuardMissing, AddressGuardRefused."""
+        """Let traffic of the virtual IPs pass for the next `timeout_ms`.
+
+        Raises AddressGuardMissing, AddressGuardRefused.
+        """
         if timeout_ms <= 0:
             self.revoke()
             return
@@ -134,7 +140,10 @@ class AddressGuard(_FilterTable):
             self.list_protected()  # raises AddressGuardMissing if the guard is missing, and not only its lease
 
     def protect(self, address: str) -> None:
-        """Filter an address, so that it is blocked while the node has no lease. Raises AddressGuardMissing, AddressGuardRefused."""
+        """Filter an address, so that it is blocked while the node has no lease.
+
+        Raises AddressGuardMissing, AddressGuardRefused.
+        """
         self._commit(
             [rules.build_protect_message(self._table, family, address) for family in rules.families_of(address)]
         )

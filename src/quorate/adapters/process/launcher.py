@@ -14,6 +14,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import select
 import signal
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -21,9 +22,15 @@ from typing import Final
 
 from quorate.adapters.process.helper_client import ProcessHelper
 from quorate.adapters.process.machine_sandbox import open_machine_sandbox
-from quorate.adapters.process.pipes import PipeReader
-from quorate.adapters.process.program_output import ProgramOutput
-from quorate.adapters.process.requests import MAX_REQUEST_BYTES, OpenSandbox, ReadOutput, StartProgram, encode
+from quorate.adapters.process.pipes import LineBuffer, PipeReader
+from quorate.adapters.process.requests import (
+    MAX_REQUEST_BYTES,
+    OpenSandbox,
+    ReadOutput,
+    StartProgram,
+    create_secrets_memfd,
+    encode,
+)
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
 from quorate.adapters.process.weak_sandbox import SubreaperSandbox
 from quorate.files.lab_isolation import has_weak_isolation
@@ -100,7 +107,7 @@ class SandboxedProcess:
     """A running program and its descendants, in their own sandbox."""
 
     def __init__(
-        self, launch: LaunchSpec, sandbox: Sandbox, end: asyncio.Future[int | None], output: ProgramOutput
+        self, launch: LaunchSpec, sandbox: Sandbox, end: asyncio.Future[int | None], output: _ProgramOutput
     ) -> None:
         self.pid = sandbox.pid
         self._launch = launch
@@ -166,7 +173,7 @@ class Launcher:
         self._spare_ttl_s = spare_ttl_s
         self._spares: dict[str, asyncio.Task[Sandbox]] = {}
         """Interchangeable pre-created sandboxes, by the resource that may need one soon."""
-        self._outputs: dict[str, set[ProgramOutput]] = {"": set()}
+        self._outputs: dict[str, set[_ProgramOutput]] = {"": set()}
         """Program outputs, by the directory of their log file. The key "" means the cluster log."""
         self._log_helpers: dict[str, ProcessHelper] = {}
         self._helper = ProcessHelper(lease, self._hand_over)
@@ -297,13 +304,13 @@ class Launcher:
 
     def _forward_output(
         self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]
-    ) -> ProgramOutput:
+    ) -> _ProgramOutput:
         directory = str(Path(request.log_path).parent) if request.log_path else ""
         outputs = self._outputs.setdefault(directory, set())
         helper = self._helper
         if directory:
             helper = self._log_helpers.get(directory) or self._start_log_helper(directory)
-        output = ProgramOutput(pipe, request, secrets, on_line)
+        output = _ProgramOutput(pipe, request, secrets, on_line)
         outputs.add(output)
         output.ended.add_done_callback(lambda _: self._forget_output(directory, output))
         output.send_to(helper)
@@ -317,7 +324,7 @@ class Launcher:
         helper = self._log_helpers[directory] = ProcessHelper(None, hand_over)
         return helper
 
-    def _forget_output(self, directory: str, output: ProgramOutput) -> None:
+    def _forget_output(self, directory: str, output: _ProgramOutput) -> None:
         self._outputs[directory].discard(output)
         if directory and not self._outputs[directory] and directory in self._log_helpers:
             self._log_helpers.pop(directory).close()
@@ -360,3 +367,50 @@ def _build_start_request(launch: LaunchSpec) -> StartProgram:
             f"the command and its environment have {size_bytes} bytes, but the limit is {MAX_REQUEST_BYTES}"
         )
     return request
+
+
+# Route a program's output through a helper to a log file or the cluster log. The resource host also keeps the read end
+# of the pipe open, so that a program does not get SIGPIPE while the helper restarts.
+class _ProgramOutput:
+    """Passes a program's output pipe to the process helper, which returns the lines for the cluster log."""
+
+    def __init__(
+        self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]
+    ) -> None:
+        self._pipe = pipe
+        self._request = request
+        self._secrets = secrets
+        self._lines = LineBuffer(on_line)
+        self._log: PipeReader | None = None
+        self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        """Done when the whole output has reached its log, or after `close`."""
+
+    def send_to(self, helper: ProcessHelper) -> None:
+        """Pass the program's output pipe to `helper`, which reads it from now on."""
+        if self.ended.done():
+            return
+        if self._log is not None:
+            self._log.close()
+        log, log_end = os.pipe()
+        secrets = (create_secrets_memfd(self._secrets),) if self._secrets else ()
+        helper.send(self._request, (os.dup(self._pipe), log_end, *secrets))
+        self._log = PipeReader(log, self._lines.feed)
+        self._log.ended.add_done_callback(lambda _: self._check_end())
+
+    def _check_end(self) -> None:
+        """Close if the program's pipe is at EOF. Otherwise the helper has exited, and its successor reads on."""
+        if self.ended.done():
+            return
+        poll = select.poll()
+        poll.register(self._pipe, select.POLLIN)
+        if poll.poll(0) == [(self._pipe, select.POLLHUP)]:
+            self.close()
+
+    def close(self) -> None:
+        """Flush the pending lines, and close the pipes."""
+        if not self.ended.done():
+            self.ended.set_result(None)
+            if self._log is not None:
+                self._log.close()
+            self._lines.finish()
+            os.close(self._pipe)

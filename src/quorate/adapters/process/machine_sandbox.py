@@ -4,7 +4,7 @@ They share the machine's PIDs, so PID files are valid, and agents and checks can
 
 The kernel never kills a cgroup automatically. Any one of these does: the resource host, its process helper, the
 sentinel, the guard (`guard_process`) if the host dies, and systemd if the sentinel dies.
-`resource_host.facilities.sandbox_cgroup` verifies the last.
+`resource_host.facilities.processes` verifies the last.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method

@@ -267,7 +267,7 @@ class BlockDeviceStorage:
 
 
 class ReservedDevice:
-    """The handle of a quorum disk whose SCSI reservation this node holds. Implements `Control`."""
+    """The handle of a quorum disk whose SCSI reservation this node holds. Implements `QuorumStorageHandle`."""
 
     def __init__(self, device: BlockDeviceStorage, key: ReservationKey, claim: StorageClaim, directory: str) -> None:
         self._device = device

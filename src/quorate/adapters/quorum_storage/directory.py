@@ -227,7 +227,7 @@ class DirectoryStorage:
 
 
 class LockedDirectory:
-    """The handle of a quorum directory whose lock this node holds. Implements `Control`."""
+    """The handle of a quorum directory whose lock this node holds. Implements `QuorumStorageHandle`."""
 
     def __init__(self, storage: DirectoryStorage, claim: StorageClaim, lock: int) -> None:
         self._storage = storage

@@ -22,7 +22,7 @@ RAFT_PROGRESS_FILE: Final = "quorate-progress"
 
 
 class DiskFileSystem:
-    """The file system of a quorum disk, as a detached mount, which needs root. Implements `Medium`."""
+    """The file system of a quorum disk, as a detached mount, which needs root. Implements `QuorumFileSystem`."""
 
     def __init__(self, device: Path) -> None:
         self._device = str(device)

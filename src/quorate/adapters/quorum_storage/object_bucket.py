@@ -136,7 +136,8 @@ class Bucket:
             raise BucketUnavailable(f"{self._bucket_text}: object {name} has no ETag")
         if found.meta["size"] > MAX_WITNESS_RECORD_BYTES:
             raise BucketUnavailable(
-                f"{self._bucket_text}: object {name} is larger than {MAX_WITNESS_RECORD_BYTES} bytes, so no node wrote it"
+                f"{self._bucket_text}: object {name} is larger than {MAX_WITNESS_RECORD_BYTES} bytes, so no "
+                "node wrote it"
             )
         return StoredObject(bytes(found.bytes()), etag)
 

@@ -47,7 +47,10 @@ class ReservationClient:
         self._send(ServiceAction.REGISTER_AND_IGNORE, 0, key)
 
     def change_key(self, key: int, new_key: int) -> None:
-        """Replace the registered key `key` with `new_key`. Raises ReservationConflict if the registered key is not `key`."""
+        """Replace the registered key `key` with `new_key`.
+
+        Raises ReservationConflict if the registered key is not `key`.
+        """
         self._send(ServiceAction.REGISTER, key, new_key)
 
     def reserve(self, key: int) -> None:
@@ -61,7 +64,8 @@ class ReservationClient:
     def preempt(self, key: int, victim: int) -> None:
         """Take the reservation from the key `victim`, and remove its registrations.
 
-        Also abort its outstanding commands, if the device supports that. Raises ReservationConflict if `key` is not registered.
+        Also abort its outstanding commands, if the device supports that. Raises ReservationConflict if `key` is not
+        registered.
         """
         try:
             self._send(ServiceAction.PREEMPT_AND_ABORT, key, victim)

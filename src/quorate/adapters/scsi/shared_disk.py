@@ -51,8 +51,8 @@ class SharedDisk:
     def take(self, key: int, previous: int) -> None:
         """Register `key`, and preempt the SCSI reservation of `previous`, or reserve the disk if that is 0.
 
-        Nothing on this node may write to the disk until this call returns. Raises ReservationConflict, and unregisters `key`, if
-        another key has taken the reservation in the meantime.
+        Nothing on this node may write to the disk until this call returns. Raises ReservationConflict, and unregisters
+        `key`, if another key has taken the reservation in the meantime.
         """
         self._on_each(lambda path: path.register(key))
         with contextlib.suppress(ReservationConflict):
@@ -123,7 +123,10 @@ class SharedDisk:
         return False
 
     def _require_reservation(self, key: int) -> None:
-        """Raise ReservationConflict unless `key` holds the reservation. Remove the key first, because it would permit writes."""
+        """Raise ReservationConflict unless `key` holds the reservation.
+
+        Remove the key first, because it would permit writes.
+        """
         if self.reservation().key != key:
             self._on_each(lambda path: path.change_key(key, 0))
             raise ReservationConflict("another key has the reservation")

@@ -1,8 +1,8 @@
 """Authenticates the caller once per connection, when it is opened.
 
-uvicorn exposes neither the client certificate nor the peer of a Unix socket to the application. So `AuthenticatingProtocol`
-stores the caller in the connection state, which every request on the connection carries. `control.execution.access`
-does the authorization.
+uvicorn exposes neither the client certificate nor the peer of a Unix socket to the application. So
+`AuthenticatingProtocol` stores the caller in the connection state, which every request on the connection carries.
+`control.execution.access` does the authorization.
 """
 
 from __future__ import annotations

@@ -38,7 +38,7 @@ def _tag(name: str, description: str, *more: str) -> Tag:
 
 OPENAPI_TAGS: Final = (
     _tag("cluster", "The cluster as a whole: state, checks, address, certificate, keys, backup, stop.", "validation"),
-    _tag("nodes", "The machines of the cluster, and their places.", "fault-domains"),
+    _tag("nodes", "The machines of the cluster, and their fault domains.", "fault-domains"),
     _tag("groups", "Groups of resources, each of which runs on one node.", "places"),
     _tag("sets", "Group sets, for which other groups wait when they start."),
     _tag("resources", "Resources: what the cluster starts, checks and stops.", "can-run"),
@@ -54,7 +54,7 @@ OPENAPI_TAGS: Final = (
     _tag("forecast", "What would happen after a failure, and drills.", "what-if", "drills"),
     _tag("history", "Past changes and failures, and the availability of groups.", "incidents", "availability"),
     _tag("events", "Events, as they happen."),
-    _tag("users", "People, their access and their sessions.", "me", "sessions", "sign-in-link"),
+    _tag("users", "Users, their access and their sessions.", "me", "sessions", "sign-in-link"),
     _tag("joining", "Tokens, with which machines join, and the requests of these machines.", "tokens", "join",
          "witness-join", "witness-keys", "witness-log", "keys"),
 )  # fmt: skip
@@ -84,8 +84,8 @@ ERROR_RESPONSES: Final[Mapping[int, ErrorResponse]] = {
         "Conflict", "The current state of the cluster does not allow this request. Nothing was changed.", True
     ),
     413: ErrorResponse("TooLarge", "The body of the request is too large. Nothing was changed.", if_changes=True),
-    422: ErrorResponse("WrongRequest", "The request is wrong. Nothing was changed."),
-    500: ErrorResponse("Fault", "Quorate has a fault. The result of the request is not known."),
+    422: ErrorResponse("WrongRequest", "The request is invalid. Nothing was changed."),
+    500: ErrorResponse("Fault", "Internal error. The result of the request is not known."),
     503: ErrorResponse("Unavailable", "The node cannot execute the request now. Nothing was changed."),
     504: ErrorResponse("ResultUnknown", "The response was lost. The result of the request is not known."),
 }

@@ -58,7 +58,7 @@ def build_openapi_document(version: str) -> Json:
             "schemas": _schemas(),
             "responses": {response.name: _failure(response.description) for response in ERROR_RESPONSES.values()},
             "securitySchemes": {
-                "certificate": {"type": "mutualTLS", "description": "The certificate of a person or a node."}
+                "certificate": {"type": "mutualTLS", "description": "The certificate of a user or a node."}
             },
         },
     }
@@ -180,7 +180,8 @@ def _schemas() -> Json:
     for name, schema in schemas.items():
         schema["description"] = public_description(schema.get("description"))
         for field, text in field_descriptions(kinds[name]).items() if name in kinds else ():
-            schema["properties"][field]["description"] = text
+            encoded = kinds[name].__struct_encode_fields__[kinds[name].__struct_fields__.index(field)]
+            schema["properties"][encoded]["description"] = text
     schemas = _with_named_value(schemas)
     for kind, example in REQUEST_EXAMPLES.items():
         schemas[kind.__name__]["examples"] = [msgspec.to_builtins(example)]

@@ -46,8 +46,8 @@ async def take_backup(
 ) -> BackupArchive:
     """Return the whole cluster database as an archive. Raises Refused or TemporarilyRefused.
 
-    Secrets are encrypted with `keys`, which scrypt derived from the passphrase with the parameters `kdf_parameters`. Without
-    `keys`, secret values are omitted.
+    Secrets are encrypted with `keys`, which scrypt derived from the passphrase with the parameters `kdf_parameters`.
+    Without `keys`, secret values are omitted.
     """
     cluster = cluster_record(context.view).record
     snapshot = await read_store(context, prefixes=("",), timeout_s=BACKUP_READ_TIMEOUT_S)

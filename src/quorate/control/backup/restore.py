@@ -8,9 +8,8 @@ left (`control.backup.restore_plan`).
 from __future__ import annotations
 
 import contextlib
-from typing import Final
+from typing import Final, Literal
 
-from quorate.control.backup.restore_checkpoints import checkpoint_warnings, restore_checkpoint_files
 from quorate.control.backup.restore_checks import (
     unloaded_type_warnings,
     validate_backup_objects,
@@ -39,8 +38,11 @@ from quorate.control.execution.executor import (
     commit_command,
     execute,
     execute_with_snapshot,
+    guards_for_corrupt_records,
     new_change_context,
+    store_read_error,
 )
+from quorate.control.execution.lookup import guard_intent
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.wait import until_group_offline as until_offline
 from quorate.control.execution.wait import wait_for
@@ -48,20 +50,24 @@ from quorate.control.groups.group import stop_group
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
+from quorate.model import keys
 from quorate.model.backup.archive import Backup
+from quorate.model.backup.checkpoint import Checkpoint, CheckpointState
 from quorate.model.backup.restore import RestoreItem, RestoreRequest, RestoreResult
-from quorate.model.base import CorruptData, replace
+from quorate.model.base import CorruptData, encode, replace
 from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
-from quorate.model.records import StoreSnapshot
-from quorate.model.resources.workload import GroupIntent, GroupSpec, is_desired_online
+from quorate.model.records import Put, StoreSnapshot, unchanged_guard
+from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, is_desired_online
 from quorate.ports.secret_keys import SecretKeys
+from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreUnavailable
 from quorate.runtime.threads import in_thread
 from quorate.wire.backup_archive import read_archive
 
 GROUP_STOP_TIMEOUT_S: Final = 60.0
 MAX_RESTORE_BATCHES: Final = 1000
 COMMAND_ERRORS: Final = (Refused, TemporarilyRefused, ChangeOutcomeUnknown)
+CHECKPOINT_WRITE_TIMEOUT_S: Final = 10.0
 
 
 async def restore(
@@ -87,7 +93,7 @@ async def restore(
     problems += await in_thread(lambda: restore_secrets(context.view, wanted, own_keys, keys, preview=request.preview))
     problems += cluster_setting_problems(context.view, wanted)
     problems += unrestored_setting_warnings(context.view, wanted, same_cluster=same)
-    problems += checkpoint_warnings(context.view, wanted, same_cluster=same)
+    problems += _checkpoint_warnings(context.view, wanted, same_cluster=same)
     problems += [] if request.confirmed or request.force else _other_nodes_up_problems(context)
     if request.preview:
         problems += unloaded_type_warnings(wanted, context.types)
@@ -132,7 +138,7 @@ async def restore(
     previous = [(group, context.view.intent(group.id)) for group in busy]
     try:
         await _take_offline(context, previous, author, reason or "restore of a backup")
-        await restore_checkpoint_files(context, wanted, same_cluster=same)
+        await _restore_checkpoint_files(context, wanted, same_cluster=same)
         for parts in range(MAX_RESTORE_BATCHES):
             names = tuple(key for unit in next_batch(current_differences(context.view)) for key in unit.names)
             done = await execute_with_snapshot(context, names, command, new_change_context(context, author, reason))
@@ -218,3 +224,65 @@ async def _restore_desired_state(
         return change_group_intent(view, group, wanted, change_context, "online")
 
     await execute(context, command, change_context)
+
+
+# Restore checkpoint files from a backup (behaviours 02 §9.2 K-5). The files are written before the specs of the
+# resources that use them, so if a restore is interrupted between the two steps, the next restore repeats both. If a
+# resource already matches the backup, its files are not restored, because the current ones are newer. Files of secret
+# checkpoints are encrypted for their own cluster, so they are not restored into another one.
+def _checkpoint_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> list[Problem]:
+    """Return a warning for each checkpoint whose files cannot be restored in this cluster."""
+    found = []
+    for spec, point in _checkpoints_to_restore(view, wanted):
+        if point.secret and not same_cluster and (spec.id, point.id) in wanted.saved:
+            name = wanted.full_name(spec)
+            found.append(warning("checkpoint_sealed", where=name, path=point.path, resource=name))
+    return found
+
+
+async def _restore_checkpoint_files(context: Context, wanted: BackupContents, *, same_cluster: bool) -> None:
+    """Write the backup's checkpoint files to the store, for each resource that differs from the backup.
+
+    Raises TemporarilyRefused or Refused.
+    """
+    for spec, point in _checkpoints_to_restore(context.view, wanted):
+        state = wanted.saved.get((spec.id, point.id))
+        if state is not None and state.chunks and (same_cluster or not point.secret):
+            try:
+                await _put(context, wanted, spec, point, state)
+            except (StoreUnavailable, StoreAlarm) as problem:
+                raise store_read_error(problem) from problem
+            except CommitOutcomeUnknown as problem:
+                raise store_read_error(StoreUnavailable(str(problem))) from problem
+
+
+def _checkpoints_to_restore(view: ClusterView, wanted: BackupContents) -> list[tuple[ResourceSpec, Checkpoint]]:
+    found = []
+    for spec in wanted.resources.values():
+        known = view.resources.get(spec.id)
+        if known is None or known.record != spec:
+            found += [(spec, point) for point in spec.checkpoints]
+    return found
+
+
+async def _put(
+    context: Context, wanted: BackupContents, spec: ResourceSpec, point: Checkpoint, state: CheckpointState
+) -> None:
+    view, key = context.view, keys.checkpoint_key(spec.id, point.id)
+    known, there = view.resources.get(spec.id), view.checkpoints.get((spec.id, point.id))
+    specified = keys.SPEC_RESOURCE + spec.id
+    guards = guards_for_corrupt_records(view, (unchanged_guard(specified, known), guard_intent(view, spec.group)))
+    slot: Literal["a", "b"] = "b" if there is not None and there.record.slot == "a" else "a"
+    for number in range(state.chunks):
+        chunk = wanted.chunks[keys.checkpoint_chunk_key(spec.id, point.id, state.slot, number)]
+        put = Put(keys.checkpoint_chunk_key(spec.id, point.id, slot, number), chunk)
+        if not (await context.store.commit(guards, [put], timeout_s=CHECKPOINT_WRITE_TIMEOUT_S)).succeeded:
+            raise Refused([error("restore_unfinished", where=spec.name)])
+    maximum = max(state.chunks, there.record.max_chunks if there is not None else 0)
+    made = replace(state, slot=slot, begun_chunks=maximum, problem="", node=0)
+    state_guards = guards_for_corrupt_records(view, (unchanged_guard(key, there),))
+    done = await context.store.commit(
+        (*guards, *state_guards), [Put(key, encode(made))], timeout_s=CHECKPOINT_WRITE_TIMEOUT_S
+    )
+    if not done.succeeded:
+        raise Refused([error("restore_unfinished", where=spec.name)])

@@ -139,7 +139,9 @@ def _keepalive_problems(receiver: AlertReceiver) -> list[Problem]:
         found.append(error("alive_with_filters", where="kinds" if receiver.kinds else "severity"))
     if not minimum <= receiver.alive_every_s <= maximum:
         found.append(
-            error("alive_interval", where="alive_every_s", given=receiver.alive_every_s, minimum=minimum, maximum=maximum)
+            error(
+                "alive_interval", where="alive_every_s", given=receiver.alive_every_s, minimum=minimum, maximum=maximum
+            )
         )
     return found
 

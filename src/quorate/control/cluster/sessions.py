@@ -224,7 +224,7 @@ def list_sessions(context: ReadContext) -> SessionList:
 
 
 def session_deletions(view: ClusterView, name: str) -> list[Write]:
-    """Return the writes that delete a user's sessions and sign-in links, at most `MAX_DELETES_PER_TRANSACTION` of each."""
+    """Return the writes that delete a user's sessions and sign-in links, up to a transaction's limit."""
     sessions = (keys.SESSION + own for own, known in view.sessions.items() if _belongs_to_user(known.record, name))
     links = (
         keys.SIGN_IN_LINK + own for own, known in view.sign_in_links.items() if _belongs_to_user(known.record, name)

@@ -2,7 +2,7 @@
 
 A certificate grants access only while the store has a record for its public key, which holds the user's role. So
 deleting the record revokes access immediately, and a forged certificate grants nothing.
-`control.execution.context.Signer` signs the certificates.
+`control.execution.context.CertificateIssuer` signs the certificates.
 """
 
 from __future__ import annotations

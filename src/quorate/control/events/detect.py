@@ -9,18 +9,22 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from quorate.control.events.detect_network_changes import NetworkEventDetector, affects_networks
 from quorate.control.events.detect_spec_changes import SpecEventDetector
 from quorate.control.events.event import ClusterEvent, EventData
 from quorate.control.execution.group_state import last_group_status
+from quorate.control.execution.lookup import interface_name
 from quorate.core.incidents.planned_moves import describe_moves
 from quorate.core.membership.quarantine import failures_of, quarantine_of
+from quorate.core.network.network_state import NetworkStatus, network_statuses
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import cause_sentence, format_reason, node_name, proof_sentence
+from quorate.core.view.reasons import cause_sentence, format_reason, node_label, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeIntent
+from quorate.model.cluster.topology import InterfaceState, NetworkSpec, NetworkState
 from quorate.model.resources.workload import Assignment, ResourceFlags, ResourceSpec, ResourceStatus, display_state
 from quorate.model.text.formatting import humanize_identifier, pluralize
+
+NETWORK_KEY_PREFIXES = (keys.SPEC_NETWORK, keys.SPEC_NODE, keys.MEMBER)
 
 
 class EventDetector:
@@ -34,7 +38,7 @@ class EventDetector:
         self._assignments: dict[str, Assignment] = {}
         self._states: dict[str, ResourceStatus] = {}
         self._names: dict[str, str] = {}
-        self._networks = NetworkEventDetector()
+        self._networks = _NetworkEventDetector()
         self._specifications = SpecEventDetector()
         self._up: frozenset[int] = frozenset()
         self._suspended: frozenset[int] = frozenset()
@@ -54,7 +58,7 @@ class EventDetector:
             kept = list(dict.fromkeys(changed))
             found = [event for key in kept for event in self._describe_key(view, key)]
             found += self._specifications.describe(view, kept)
-            if any(affects_networks(key) for key in kept):
+            if any(_affects_networks(key) for key in kept):
                 found += self._networks.describe(view)
         found += self._describe_membership(view)
         found += self._describe_suspensions(view)
@@ -254,7 +258,12 @@ class EventDetector:
                 yield _maintenance_ended(name, resource)  # the maintenance ended because the group has a new owner
             if before.state == state.state or status is None or known is None:
                 continue  # the new owner has not reported yet; the event about the assignment says enough
-            data: EventData = {"state": state.state, "previous": before.state, "group": group, "restarts": state.restarts}
+            data: EventData = {
+                "state": state.state,
+                "previous": before.state,
+                "group": group,
+                "restarts": state.restarts,
+            }
             params = {
                 "state": humanize_identifier(display_state(state.state)),
                 "owner": node_name(view, known.record.owner),
@@ -286,3 +295,65 @@ def _describe_flags(
         yield ClusterEvent("embedded_failure", name, {**data, "action": action}, {"detail": now.embedded})
     elif before.embedded and not now.embedded and action != "none":
         yield ClusterEvent("embedded_failure_cleared", name, data)
+
+
+# Derive events from changes of networks and interfaces, such as a network that was discovered or is down.
+# `_NetworkEventDetector` remembers the last state of every network, and compares it with the current one.
+def _affects_networks(key: str) -> bool:
+    """Return True if a change of this store key can change the state of a network."""
+    return key.startswith(NETWORK_KEY_PREFIXES) or (
+        key.startswith(keys.STATUS) and key.endswith(("/adapters", "/paths"))
+    )
+
+
+class _NetworkEventDetector:
+    """Derives events from changes of networks, by comparing each with its last known state."""
+
+    def __init__(self) -> None:
+        self._specs: dict[str, NetworkSpec] = {}
+        self._states: dict[str, NetworkState] = {}
+        self._interfaces: dict[tuple[str, int], InterfaceState] = {}
+
+    def describe(self, view: ClusterView) -> Iterator[ClusterEvent]:
+        """Return the events about networks since the last call."""
+        for found in network_statuses(view):
+            yield from self._describe_spec(found)
+            yield from self._describe_state(found)
+            yield from self._describe_interfaces(view, found)
+
+    def _describe_spec(self, found: NetworkStatus) -> Iterator[ClusterEvent]:
+        spec, previous = found.network, self._specs.get(found.network.id)
+        self._specs[spec.id] = spec
+        data = {"role": spec.role}
+        if previous is None:
+            yield ClusterEvent("network_added", spec.name, data, {"subnets": ", ".join(spec.prefixes)})
+        elif previous.name != spec.name:
+            yield ClusterEvent("network_property.name", spec.name, data, {"previous": previous.name})
+        elif previous != spec:
+            yield ClusterEvent("network_property", spec.name, data)
+
+    def _describe_state(self, found: NetworkStatus) -> Iterator[ClusterEvent]:
+        name, previous = found.network.name, self._states.get(found.network.id)
+        self._states[found.network.id] = found.state
+        if previous is not None and previous != found.state:
+            yield ClusterEvent(f"network_state.{found.state}", name, {"state": found.state, "previous": previous})
+
+    def _describe_interfaces(self, view: ClusterView, found: NetworkStatus) -> Iterator[ClusterEvent]:
+        for interface in found.interfaces:
+            key = (found.network.id, interface.node)
+            previous = self._interfaces.get(key)
+            self._interfaces[key] = interface.state
+            if previous is None or previous == interface.state:
+                continue
+            name = interface_name(view, found.network, interface)
+            data = {"state": interface.state, "previous": previous, "node": interface.node}
+            params = {
+                "network": found.network.name,
+                "nodes": ", ".join(node_label(view, node) for node in interface.unreachable),
+            }
+            if interface.state == "unreachable" and interface.unreachable:
+                yield ClusterEvent("interface_state.unreachable", name, data, params)
+            elif interface.adapter is not None and not interface.adapter.has_link:
+                yield ClusterEvent("interface_state.no_link", name, data, params)
+            else:
+                yield ClusterEvent("interface_state", name, data, params)

@@ -134,7 +134,7 @@ class Context(ReadContext, Protocol):
     async def newest_witness_log(self, log: RaftLogPosition, *, save: bool) -> RaftLogPosition:
         """Return the highest Raft log position that this node has recorded for the witness host's etcd member.
 
-        `log` is the position that the witness host reports now. If `note` is True, this node records it.
+        `log` is the position that the witness host reports now. If `save` is True, this node records it.
         """
 
     @property

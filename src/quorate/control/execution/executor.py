@@ -8,22 +8,51 @@ from __future__ import annotations
 
 import asyncio
 import uuid
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, Generic, TypeVar
 
-from quorate.control.execution.change import ChangeContext, Transaction
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.change_record import with_undo_record
 from quorate.control.execution.clone_rules import clone_problems
 from quorate.control.execution.context import Context
-from quorate.control.execution.plaintext_secrets import with_plaintext_warnings
 from quorate.control.execution.resource_types import retry_with_types_loaded
+from quorate.control.execution.specs import cached_spec_dict, flatten_spec, spec_class_of, spec_name, spec_to_dict
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.base import LocalValue, Value, replace
+from quorate.model.base import LocalValue, Value, decode, replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
-from quorate.model.problems import Refused, error
+from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, warning
 from quorate.model.records import CommitResult, Guard, KeyAbsent, KeyUnchanged, Put, StoreSnapshot, unchanged_guard
+from quorate.model.security.secret_rule import secrets_in_text
 from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreRefused, StoreUnavailable
+
+
+# Warn if a change stores a password as plaintext in an ordinary value, which every viewer can read. Every transaction
+# passes through this check, whatever its command and kind of object.
+def _with_plaintext_warnings(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
+    """Return the transaction with a warning for each new value that seems to contain a secret."""
+    result = change.result
+    if not isinstance(result, ChangeResult):
+        return change
+    found = [problem for write in change.writes if isinstance(write, Put) for problem in _warnings(view, write)]
+    if not found:
+        return change
+    return replace(change, result=replace(result, warnings=(*result.warnings, *found[:MAX_REPORTED_PROBLEMS])))
+
+
+def _warnings(view: ClusterView, write: Put) -> Iterator[Problem]:
+    kind = spec_class_of(write.key)
+    if kind is None or not (b"=" in write.value or b"@" in write.value):
+        return
+    record = spec_to_dict(decode(write.value, kind[1], write.key))
+    before, name = flatten_spec(write.key, cached_spec_dict(view, write.key)), spec_name(write.key, None, record)
+    for field, value in flatten_spec(write.key, record).items():
+        if value != before.get(field):
+            texts = [one for one in (value if isinstance(value, list) else [value]) if isinstance(one, str)]
+            for secret in dict.fromkeys(secret for text in texts for secret, _ in secrets_in_text(text)):
+                setting = field.rpartition(".")[2]
+                yield warning("secret_in_value", where=field, setting=setting, name=name, secret=secret)
+
 
 A = TypeVar("A", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Transaction[A]]
@@ -162,7 +191,7 @@ async def _execute(
         change = command(context.view, snapshot, change_context)
         if problems := clone_problems(context.view, change.writes, change_context.types):
             raise Refused(problems)
-        return with_spec_order_guard(context.view, with_plaintext_warnings(context.view, change))
+        return with_spec_order_guard(context.view, _with_plaintext_warnings(context.view, change))
 
     for _ in range(MAX_COMMIT_ATTEMPTS):
         if read_keys:
@@ -213,7 +242,8 @@ async def read_store(
 ) -> StoreSnapshot:
     """Read keys and prefixes from the store. Raise TemporarilyRefused if it is unavailable.
 
-    `timeout_s` applies to each attempt. Most changes start with a read, so this also retries for `STORE_RETRY_PERIOD_S`.
+    `timeout_s` applies to each attempt. Most changes start with a read, so this also retries for
+    `STORE_RETRY_PERIOD_S`.
     """
     now = asyncio.get_running_loop().time
     refuses_at_s = now() + STORE_RETRY_PERIOD_S

@@ -47,7 +47,7 @@ async def find_committed_change(context: Context, change_id: str, author: str) -
 
 
 def is_recent_change_id(context: Context, change_id: str) -> bool:
-    """Return True if the timestamp in a client-chosen change id is within `MAX_CHANGE_ID_AGE_S` of this node's clock."""
+    """Return True if the timestamp in a change id is within `MAX_CHANGE_ID_AGE_S` of this node's clock."""
     made_s = change_id_time_s(change_id)
     return made_s is not None and abs(made_s - context.wall_time_s()) <= MAX_CHANGE_ID_AGE_S
 

@@ -114,7 +114,10 @@ MAX_INTEGER_DIGITS: Final = 18
 
 
 def parse_uint(text: str) -> int | None:
-    """Parse a non-negative integer. Return None if the text is not one, or has more than `MAX_INTEGER_DIGITS` digits."""
+    """Parse a non-negative integer.
+
+    Return None if the text is not one, or has more than `MAX_INTEGER_DIGITS` digits.
+    """
     return int(text) if text.isascii() and text.isdigit() and len(text) <= MAX_INTEGER_DIGITS else None
 
 

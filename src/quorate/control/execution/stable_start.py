@@ -37,7 +37,7 @@ online."""
 async def wait_until_stable(
     context: Context, started: str, condition: WaitCondition, timeout_s: float, revision: int = 0
 ) -> WaitOutcome:
-    """Wait for `condition`, and return `done` only if the started programs still run `STABILITY_PERIOD_S` seconds later.
+    """Wait for `condition`. Return `done` only if the started programs still run `STABILITY_PERIOD_S` seconds later.
 
     `started` is the id of a group or resource. If a program exits meanwhile, the wait restarts with the program's next
     start. If a resource's health check has ever passed before, it must also pass after this start.

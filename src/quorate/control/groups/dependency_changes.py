@@ -6,13 +6,15 @@ expression.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.group_state import display_status, resource_status
 from quorate.control.execution.lookup import find_group, find_or_refuse, find_resource
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.groups.resource_definition import change_resource
-from quorate.core.explain.impact import offline_impact_of
 from quorate.core.view.cluster_view import ClusterView
+from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.dependency import DependencyExpression, format_dependency, referenced_resources
 from quorate.model.resources.workload import ResourceSpec, display_state
@@ -85,7 +87,7 @@ def show_offline_impact(context: ReadContext, name: str) -> OfflineImpactView:
     members = view.resources_of.get(spec.group, {})
     online = frozenset(own for own, member in members.items() if resource_status(view, member).state == "online")
     assumed = spec.id not in online
-    found = offline_impact_of(members, frozenset(members) if assumed else online, spec.id)
+    found = _offline_impact_of(members, frozenset(members) if assumed else online, spec.id)
     return OfflineImpactView(
         resource=spec.name,
         group=view.groups[spec.group].record.name,
@@ -127,3 +129,32 @@ def _view(view: ClusterView, spec: ResourceSpec) -> DependencyView:
         parts=tuple(tuple(title(own) for own in part) for part in spec.depends_on),
         state=display_state(display_status(view, spec).working_state),
     )
+
+
+# Find which dependent resources go offline with a resource, and which stay online thanks to "or" dependencies. The
+# result applies while the resource is offline, whether or not it will be restarted (behaviours 03 §3.2).
+class _OfflineImpact(LocalValue):
+    """The effect on dependent resources if one resource goes offline.
+
+    `goes_offline` has the ids of the resources that stop, in stop order. `unaffected` maps each dependent that stays
+    online to the alternative dependencies that it still has.
+    """
+
+    goes_offline: tuple[str, ...]
+    unaffected: dict[str, tuple[str, ...]]
+
+
+def _offline_impact_of(members: Mapping[str, ResourceSpec], online: frozenset[str], resource: str) -> _OfflineImpact:
+    """Return which `online` resources must stop if `resource` goes offline, dependents first."""
+    left = set(online) - {resource}
+    rounds: list[list[str]] = []
+    while fallen := {m for m in left if any(not left & set(part) for part in members[m].depends_on)}:
+        rounds.append(sorted(fallen, key=lambda own: members[own].name.casefold()))
+        left -= fallen
+    away = {resource, *(own for one in rounds for own in one)}
+    unaffected = {
+        own: tuple(entry for part in members[own].depends_on if away & set(part) for entry in part if entry in left)
+        for own in sorted(left, key=lambda own: members[own].name.casefold())
+        if any(away & set(part) for part in members[own].depends_on)
+    }
+    return _OfflineImpact(tuple(own for one in reversed(rounds) for own in one), unaffected)

@@ -29,7 +29,6 @@ from quorate.control.groups.dependencies import (
 from quorate.control.groups.durability import durability_conflicts, durability_problems
 from quorate.control.groups.replicated_disks import replicated_disk_problems
 from quorate.control.groups.requirements import plaintext_secret_problems, singleton_problems
-from quorate.control.groups.secret_properties import non_secret_property_problems
 from quorate.control.groups.writes import change_resource_spec
 from quorate.core.explain.health_check import stale_check_warnings
 from quorate.core.membership.versions import functional_level_problems
@@ -150,7 +149,7 @@ def create_resource(
         manifest = manifest.with_secrets(request.secrets)
         named = with_canonical_node_names(view, request.properties, problems)
         request = replace(request, properties=parse_private_properties(manifest, named))
-        if refusals := non_secret_property_problems(manifest, request.secrets):
+        if refusals := _non_secret_property_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += functional_level_problems(view, manifest.name, request.properties)
         problems += deprecation_warnings(f"type {manifest.name}", request.properties)
@@ -236,7 +235,7 @@ def change_resource(
         manifest = manifest.with_secrets((*spec.secrets, *request.secrets))
         named = with_canonical_node_names(view, request.properties, problems)
         request = replace(request, properties=parse_private_properties(manifest, named))
-        if refusals := non_secret_property_problems(manifest, request.secrets):
+        if refusals := _non_secret_property_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += functional_level_problems(view, manifest.name, request.properties)
         problems += deprecation_warnings(f"type {manifest.name}", request.properties)
@@ -540,4 +539,18 @@ def _delayed_change_warnings(
     names, after = ", ".join(waiting), representative_resource(view, before)  # the remedy restarts one instance
     return [
         warning("takes_effect_at_next_online", where="properties", resource=view.resource_name(after), properties=names)
+    ]
+
+
+def _non_secret_property_problems(manifest: Manifest, given_as_secret: Iterable[str]) -> list[Problem]:
+    """Return a problem for each property that was given as a secret, but that the type stores as plaintext.
+
+    Refuse such a request before other validation, whose messages could echo the value.
+    """
+    secrets = ", ".join(one.name for one in manifest.properties if one.secret) or "none"
+    clear = dict.fromkeys(found.name for found in map(manifest.find, given_as_secret) if found and not found.secret)
+    kind = manifest.name
+    return [
+        error("property_not_secret", where=f"properties.{name}", property=name, type=kind, secrets=secrets)
+        for name in clear
     ]

@@ -7,7 +7,7 @@ changed last. `control.history.revert` runs the commands in one transaction.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import TypeVar, TypeVarTuple, cast
 
 from quorate.control.cluster import alert_receivers as alerts
@@ -191,7 +191,7 @@ def _resource(target: RevertTarget, view: ClusterView, record: ResourceSpec) -> 
         name=record.name,
         group=record.group,
         type=record.type,
-        properties=record.properties,
+        properties=dict(record.properties),
         common=to_property_values(record, RESOURCE_PROPERTIES),
         depends_on=_expression(target, view, record.depends_on),
         possible_owners=_nodes(view, record.possible_owners),
@@ -379,7 +379,7 @@ def _differing(now: Value, wanted: Value, definitions: tuple[PropertyDefinition,
     return {name: value for name, value in to_property_values(wanted, definitions).items() if current[name] != value}
 
 
-def _differing_entries(now: dict[str, V], wanted: dict[str, V]) -> dict[str, V | None]:
+def _differing_entries(now: Mapping[str, V], wanted: Mapping[str, V]) -> dict[str, V | None]:
     """Return the wanted value of each entry that differs. None means that the entry must be removed."""
     return {name: wanted.get(name) for name in (*now, *wanted) if now.get(name) != wanted.get(name)}
 

@@ -109,7 +109,8 @@ def set_properties(
     if not combined.writes:
         return replace(made, guards=())
     detail = "; ".join(
-        f"{_title(one)}: {', '.join(f'{n}={v}' for n, v in sorted(_masked_properties(view, one, change_context).items()))}"
+        f"{_title(one)}: "
+        f"{', '.join(f'{n}={v}' for n, v in sorted(_masked_properties(view, one, change_context).items()))}"
         for one in request.objects
     )
     return with_audit(made, change_context, "set", "several", detail)

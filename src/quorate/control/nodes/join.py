@@ -2,7 +2,7 @@
 
 `enroll_node` is an ordinary command, except that it also gets the token's record, because tokens are not cached. The
 transaction guards this record, so two machines with the same token cannot both get a number. A machine that repeats its
-request gets the same number again. After the transaction, a `Signer` signs the new node's certificates.
+request gets the same number again. After the transaction, a `CertificateIssuer` signs the new node's certificates.
 """
 
 from __future__ import annotations

@@ -38,8 +38,8 @@ def should_export_cluster_metrics(context: Context) -> bool:
 def cluster_metrics(context: ReadContext, reachable: frozenset[int], *, has_lease: bool) -> Iterator[Metric]:
     """Yield all cluster-wide metrics.
 
-    `reachable` contains this node and all nodes whose heartbeats arrive here. Without a valid lease, no group runs on this
-    node, and it does not know which groups run elsewhere. So all groups then count as unavailable.
+    `reachable` contains this node and all nodes whose heartbeats arrive here. Without a valid lease, no group runs on
+    this node, and it does not know which groups run elsewhere. So all groups then count as unavailable.
     """
     view = context.view
     if view.cluster is None:
@@ -158,7 +158,10 @@ def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
 
 
 def _states(context: ReadContext, only_nodes: frozenset[int] | None) -> Iterator[Metric]:
-    """Yield state metrics of nodes, groups and resources. `only_nodes` limits them to nodes whose state is not stale."""
+    """Yield state metrics of nodes, groups and resources.
+
+    `only_nodes` limits them to nodes whose state is not stale.
+    """
     view, wall_s = context.view, context.wall_time_s()
     names = {node: node_name(view, node) for node in view.nodes if only_nodes is None or node in only_nodes}
     nodes = GaugeMetricFamily("quorate_cluster_node_state", "1 for the state of the node.", labels=("node", "state"))

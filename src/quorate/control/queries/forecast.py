@@ -1,4 +1,4 @@
-"""Predict the effects of a change or a failure, with the coordinator's own code (`core.forecast_failures.simulate`).
+"""Predict the effects of a change or a failure, with the coordinator's own code (`core.forecast.simulate`).
 
 A forecast can take seconds, so only a worker process calls these functions.
 """

@@ -20,8 +20,9 @@ def object_properties(
 ) -> ObjectProperties:
     """Return all properties of a cluster object, each with its value, effective value and source.
 
-    `inherited` holds the effective values that come from elsewhere, such as the resource type. `computed` holds read-only
-    values, and display forms that replace those in `record`. Without a record, all properties have their defaults.
+    `inherited` holds the effective values that come from elsewhere, such as the resource type. `computed` holds
+    read-only values, and display forms that replace those in `record`. Without a record, all properties have their
+    defaults.
     """
     defined = PROPERTY_SCHEMAS[kind]
     made = []

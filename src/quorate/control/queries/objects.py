@@ -6,7 +6,7 @@ read. Each response therefore contains the position and age of the cache (behavi
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import assert_never
 
 from quorate.control.execution.group_state import assignment_of, display_status, state_of_group, state_of_resource
@@ -27,7 +27,6 @@ from quorate.control.queries.failures import (
     resource_flags,
     sum_of_failures,
 )
-from quorate.control.queries.settings import view_settings
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.health_check import describe_check_state
@@ -46,7 +45,7 @@ from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, R
 from quorate.model.problems import Problem, Refused
 from quorate.model.resources.dependency import format_dependency
 from quorate.model.resources.node_overrides import override_property_name
-from quorate.model.resources.properties import format_property_value
+from quorate.model.resources.properties import PropertyDefinition, PropertyValue, format_property_value
 from quorate.model.resources.workload import Reason, ResourceSpec, display_state, should_be_online
 from quorate.schema.objects import (
     ClonedGroupView,
@@ -159,7 +158,9 @@ def view_node(context: ReadContext, node: int, *, with_defaults: bool = False) -
         capacity=spec.capacity,
         free_capacity={name: amount - used.get(name, 0) for name, amount in spec.capacity.items()},
         processes=dict(context.processes()) if node == context.node else {},
-        settings=view_settings(NODE_PROPERTIES, to_property_values(spec, NODE_PROPERTIES), with_defaults=with_defaults),
+        settings=_view_settings(
+            NODE_PROPERTIES, to_property_values(spec, NODE_PROPERTIES), with_defaults=with_defaults
+        ),
     )
 
 
@@ -262,7 +263,7 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
             "preferred_owners": list(preferred),
         },
         depends_on=format_dependency(spec.depends_on, lambda entry: group_or_set_name(view, entry)),
-        settings=view_settings(GROUP_PROPERTIES, values, with_defaults=with_defaults),
+        settings=_view_settings(GROUP_PROPERTIES, values, with_defaults=with_defaults),
     )
 
 
@@ -348,7 +349,7 @@ def show_resource(context: TypedReadContext, name: str, *, with_defaults: bool =
     spec = find_or_refuse(find_instance_resource, context.view, name)
     manifest = context.types.find(spec.type)
     of_type = manifest.properties if manifest is not None else ()
-    own = view_settings(
+    own = _view_settings(
         (one for one in of_type if one.name not in spec.secrets), spec.properties, with_defaults=with_defaults
     )
     known = {one.name for one in of_type}
@@ -362,5 +363,23 @@ def show_resource(context: TypedReadContext, name: str, *, with_defaults: bool =
         to_property_values(spec, RESOURCE_PROPERTIES),
         type_defaults(manifest) if manifest is not None else {},
     )
-    common = view_settings(RESOURCE_PROPERTIES, values, defaults, with_defaults=with_defaults)
+    common = _view_settings(RESOURCE_PROPERTIES, values, defaults, with_defaults=with_defaults)
     return replace(view_resource(context.view, spec), settings=own + common)
+
+
+def _view_settings(
+    definitions: Iterable[PropertyDefinition],
+    values: Mapping[str, PropertyValue],
+    defaults: Mapping[str, PropertyValue] | None = None,
+    *,
+    with_defaults: bool,
+) -> tuple[SettingView, ...]:
+    """Format an object's non-default properties for display, or all of them if `with_defaults` is set.
+
+    `defaults` overrides the default values in `definitions`.
+    """
+    return tuple(
+        SettingView(name=one.name, value=format_property_value(one, value))
+        for one in definitions
+        if (value := values.get(one.name, one.default)) != (defaults or {}).get(one.name, one.default) or with_defaults
+    )

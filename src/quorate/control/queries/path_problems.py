@@ -62,7 +62,9 @@ def _blocked_heartbeat_problems(view: ClusterView) -> list[Problem]:
         where, hearers = f"node.{name}", _names(view, hear_it)
         if hear_it:
             found.append(
-                error("heartbeats_blocked_one_way", where=where, node=name, port=port, senders=senders, receivers=hearers)
+                error(
+                    "heartbeats_blocked_one_way", where=where, node=name, port=port, senders=senders, receivers=hearers
+                )
             )
         else:
             found.append(error("heartbeats_blocked", where=where, node=name, port=port, senders=senders))

@@ -44,14 +44,15 @@ def store_outage_remedy(
     """Return advice for the administrator on how to restore this node's access to etcd.
 
     It depends on the voters whose heartbeats this node receives. `nodes` and `voters` are as last cached; `voters`
-    defaults to the nodes that have a vote. `missing_addresses` holds this node's configured addresses if none is on an active
-    interface. `member_is_running` is False if the local etcd member is not running.
+    defaults to the nodes that have a vote. `missing_addresses` holds this node's configured addresses if none is on an
+    active interface. `member_is_running` is False if the local etcd member is not running.
     """
     named = {spec.node: spec.name for spec in nodes}
     voters = voters or frozenset(spec.node for spec in nodes if spec.votes)
     if missing_addresses:
         return (
-            f"the other nodes know this machine by {', '.join(missing_addresses)}, but no active interface has such an address. "
+            f"the other nodes know this machine by {', '.join(missing_addresses)}, but no active interface "
+            "has such an address. "
             "First make sure that no other machine has these addresses: this machine could be a copy of the node. Then "
             "connect the cables, or set one of these addresses again. Later, change only one network at a time"
         )

@@ -1,6 +1,6 @@
 """Describe what the coordinator would decide about a group now, and what delays a decision or a start.
 
-This module calls the functions that make the decisions, `failover.decide_group` and `StartOrder`, so a description cannot
+This module calls the functions that make the decisions, `failover.decide` and `StartOrder`, so a description cannot
 differ from what the coordinator does. Without a coordinator, it says what a coordinator would decide.
 """
 

@@ -81,7 +81,8 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
         steps.append(f"{wait}; if not, look on {with_node_prefix(name)}: quorate status")
     elif not steps:
         steps.append(
-            f"{with_node_prefix(name)} runs but has not asked to be admitted; find the reason on {with_node_prefix(name)}: "
+            f"{with_node_prefix(name)} runs but has not asked to be admitted; find the reason on "
+            f"{with_node_prefix(name)}: "
             "quorate status"
         )
     return tuple(steps)
@@ -129,7 +130,8 @@ def _steps_on_node(
     closed = [known.name for known in members if known.possible_owners and node not in known.possible_owners]
     if closed:
         steps.append(
-            f"add {with_node_prefix(name)} to the possible owners of resource{'s'[: len(closed) - 1]} {' and '.join(closed)}"
+            f"add {with_node_prefix(name)} to the possible owners of resource{'s'[: len(closed) - 1]} "
+            f"{' and '.join(closed)}"
         )
     remaining_obstacle = violated_constraint(placement_state, group, node, requirements)
     if remaining_obstacle is None:

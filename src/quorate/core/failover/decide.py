@@ -16,7 +16,6 @@ from functools import partial
 
 from quorate.core.eligibility.checks import check_obstacle
 from quorate.core.failover import failback as returning
-from quorate.core.failover.adopted_data import move_to_adopted_data
 from quorate.core.failover.clones import decide_instances, move_to_required_instances
 from quorate.core.failover.colocation import move_with_colocated_groups
 from quorate.core.failover.decision import (
@@ -52,6 +51,7 @@ from quorate.core.failover.primary import (
     move_off_never_primary_node,
     move_off_node_with_lost_data,
 )
+from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.ranking import PlacementMode
@@ -108,7 +108,7 @@ def _decide_placed_group(
     if current.phase == "hold":
         return decide_held_group(placement_state, group, current, status, decision_time)
     for leave in (
-        move_to_adopted_data,
+        _move_to_adopted_data,
         roll_back_failed_move,
         move_to_initial_data,
         move_off_node_with_lost_data,
@@ -320,3 +320,33 @@ def _fail_over(
         no_failback_to=(*(r for r in current.no_failback_to if (r.code, r.node) != (stay.code, stay.node)), stay),
     )
     return assignment_result(made, current.owner, best.node)
+
+
+# Move a group to the node whose existing data an administrator has chosen to adopt (decision 0250).
+def _move_to_adopted_data(
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
+) -> DecisionResult | None:
+    """Move a group to the node whose existing data an administrator chose to adopt, once that node is ready.
+
+    Return None if no adoption affects the group.
+    """
+    spec = replicated_resource(placement_state.view, group.id)
+    known = placement_state.view.replication.get(spec.id) if spec is not None else None
+    if (
+        spec is None
+        or known is None
+        or (known.record.adoption is None and current.owner not in known.record.incomplete)
+    ):
+        return None
+    node = known.record.durability[-1].primary
+    if known.record.adoption is not None:
+        return DecisionResult(waits=(Reason(code="data_not_adopted", node=node, subject=spec.name),))
+    why = Reason(code="data_adopted", node=node, subject=spec.name)
+    against = (
+        Reason(code="locked_from_moving")
+        if group.locked_from_moving
+        else placement_violation(placement_state, group, node)
+    )
+    if against is not None:
+        return DecisionResult(waits=(why, against))
+    return assignment_result(stop_assignment(current, node, "data_found", (why,), decision_time), current.owner, node)

@@ -62,8 +62,8 @@ def next_failover_at_s(view: ClusterView, group: GroupSpec, current: Assignment,
 def failover_backoff_s(view: ClusterView, group: GroupSpec, before: int = MAX_BACKOFF_STEPS) -> float:
     """Return the backoff after `before` failovers beyond the limit, in seconds. The default gives the maximum.
 
-    It is infinite if a critical resource allows no late retries. It is at least `FIRST_RETRY_DELAY_S`, so that a short retry
-    period cannot make a group flap.
+    It is infinite if a critical resource allows no late retries. It is at least `FIRST_RETRY_DELAY_S`, so that a short
+    retry period cannot make a group flap.
     """
     critical = [spec for spec in view.resources_of.get(group.id, {}).values() if spec.critical]
     pauses_s = (

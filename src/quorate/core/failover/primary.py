@@ -2,8 +2,8 @@
 
 A group with a replicated resource never goes directly from one owner to another, because the new owner's replica may
 lack acknowledged changes. It first gets an assignment of the phase *choose*, under which nothing of the group runs. The
-replicas then report their positions under the number of this assignment. `core.replication.primary_election` says when there are
-enough reports, and which replica has every change.
+replicas then report their positions under the number of this assignment. `core.replication.primary_election` says when
+there are enough reports, and which replica has every change.
 
 If reports stay missing, an operator can continue without them (`GroupIntent.accepted_loss`). The resource property
 `acceptable_loss` decides that in advance.

@@ -1,7 +1,7 @@
 """Decide which nodes must be fenced, which node calls the fence agents, and with which devices in which order.
 
 A node is fenced only after the suspicion that it is down was committed to its member record (design §4 rule 10,
-decision 0061). The node that wrote the suspicion calls the fence agents (`node.tasks.fencing_history_key`), and so does the
+decision 0061). The node that wrote the suspicion calls the fence agents (`node.tasks.fencing`), and so does the
 coordinator, in case that node is lost. Fencing a node twice does no harm.
 """
 

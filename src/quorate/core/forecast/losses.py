@@ -48,7 +48,7 @@ def predict_loss(
     *,
     needs_majority: bool = True,
 ) -> LossForecast:
-    """Predict the effects of losing the nodes in `lost`, which may include the quorum resource (`QUORUM_RESOURCE_VOTER_ID`).
+    """Predict the effects of losing the voters in `lost`: nodes, or the quorum resource.
 
     If `needs_majority` is False, the cluster is assumed to keep its quorum.
     """

@@ -1,7 +1,7 @@
 """Discover the networks that connect the nodes, from their network adapter statuses (behaviours 01 §5.5).
 
-`discover_networks` compares the statuses with the stored records, and returns the records that must be written. No network or
-address is ever deleted: the last known address of a node is the best guess for its next one.
+`discover_networks` compares the statuses with the stored records, and returns the records that must be written. No
+network or address is ever deleted: the last known address of a node is the best guess for its next one.
 """
 
 from __future__ import annotations

@@ -52,7 +52,8 @@ class WitnessInputs(LocalValue):
     confirmed: bool = False
     """True if the store has committed a change since this node knew of both votes, and no vote is being changed."""
     wanted: int = HOLDER_EITHER_NODE
-    """Desired witness record: `HOLDER_EITHER_NODE`, the only node that keeps its vote, or `HOLDER_CLOSED` if no longer in use."""
+    """Desired witness record: `HOLDER_EITHER_NODE`, the only node that keeps its vote, or `HOLDER_CLOSED` if no longer
+    in use."""
     coordinates: bool = False
     doubt: bool = False
     """True if an unconfirmed write of this node to the witness record may still be applied."""

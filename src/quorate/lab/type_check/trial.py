@@ -2,9 +2,9 @@
 
     python -m quorate.lab.type_check.trial TYPE|FILE
 
-`on_machine` starts this program there. It reads a `ConformanceTestRequest` from standard input, and prints a `ConformanceTestEvent` line
-when the check of a rule starts or ends. It calls the type's methods directly, with the same facilities as a resource
-host, so it can interrupt the type at any moment.
+`on_machine` starts this program there. It reads a `ConformanceTestRequest` from standard input, and prints a
+`ConformanceTestEvent` line when the check of a rule starts or ends. It calls the type's methods directly, with the same
+facilities as a resource host, so it can interrupt the type at any moment.
 """
 
 from __future__ import annotations

@@ -29,7 +29,8 @@ class SoftwareInfo(Value, frozen=True, kw_only=True):
     installed_version: str = ""
     """The version that was installed on the machine after the node had started. Empty if the node runs this version."""
     can_restart: bool = False
-    """True if the node can restart itself, because a supervisor restarts it when it exits with `RESTART_EXIT_STATUS`."""
+    """True if the node can restart itself, because a supervisor restarts it when it exits with
+    `RESTART_EXIT_STATUS`."""
     cannot_suspend: str = ""
     """Why the node kills all its groups when its lease expires. Empty if it can suspend them."""
     upgrade: str = ""

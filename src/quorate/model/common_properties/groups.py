@@ -62,7 +62,8 @@ GROUP_PROPERTIES: Final = (
         "checks that the owner should pass: the group leaves a node on which one fails, if another node passes all",
         form=PropertyForm.WORD),
     group_property("needs_labels", "", "the group runs only on nodes with all these labels", form=PropertyForm.WORD),
-    group_property("instances", "", "on how many nodes the group runs at once", 1, ALL_INSTANCES, named={ALL_INSTANCES: "all"}),
+    group_property("instances", "", "on how many nodes the group runs at once", 1, ALL_INSTANCES,
+        named={ALL_INSTANCES: "all"}),
     group_property("needs_instance_of", "",
         "names of cloned groups: this group runs on a node where their instances work", form=PropertyForm.WORD),
     group_property("sticky", "", "the group prefers its last node, unless a stronger rule prefers another node"),
@@ -76,7 +77,8 @@ GROUP_PROPERTIES: Final = (
         "first hour in which the group may fail back", -1, 23, "h", named={-1: "any"}),
     group_property("failback_window_end", "FailbackWindowEnd",
         "hour at which the time for failback ends (may be on the next day)", -1, 23, "h", named={-1: "any"}),
-    group_property("failback_stable_s", "", "how long a node must be up before the group returns to it", 0, 604_800, "s"),
+    group_property("failback_stable_s", "", "how long a node must be up before the group returns to it", 0, 604_800,
+        "s"),
 )
 # fmt: on
 

@@ -68,7 +68,8 @@ RESOURCE_PROPERTIES: Final = (
         "failed health checks in a row after which the resource has failed", 1, 1000),
     resource_property("health_check_start_ms", "",
         "time after a start in which failed health checks do not count, until one has passed", 0, NEVER_MS, "ms"),
-    resource_property("separate_monitor", "SeparateMonitor", "run the resource in its own resource host", set_by_type=True),
+    resource_property("separate_monitor", "SeparateMonitor", "run the resource in its own resource host",
+        set_by_type=True),
     resource_property("stop_failure_action", "",
         "if the resource does not stop: hold the group, kill it, or fence the node; default: as its type",
         set_by_type=True),
@@ -82,7 +83,8 @@ RESOURCE_PROPERTIES: Final = (
     resource_property("required_standbys", "",
         "strict mode: commits wait while fewer replicas follow; 0: the primary continues alone", 0, MAX_STANDBYS),
     resource_property("asynchronous_nodes", "", "nodes for whose replicas no commit waits"),
-    resource_property("never_primary_nodes", "", "nodes whose replicas never become the primary; no commit waits for them"),
+    resource_property("never_primary_nodes", "",
+        "nodes whose replicas never become the primary; no commit waits for them"),
 )
 # fmt: on
 

@@ -72,7 +72,8 @@ EVENTS_BY_CATEGORY: Final[dict[str, Messages]] = {
     "changes": events.EVENTS,
     "steps of incidents": events.TIMELINE_ENTRIES,
 }
-"""The messages for events. A code in `EVENTS` or `REASONS` may also be the code of an error or warning in `PROBLEMS_BY_AREA`."""
+"""The messages for events. A code in `EVENTS` or `REASONS` may also be the code of an error or warning in
+`PROBLEMS_BY_AREA`."""
 
 HTTP_STATUS_PRECEDENCE: Final = (403, 429, 503, 413, 409, 422, 406, 404)
 """The HTTP statuses of errors, by precedence. A response with several problems gets the first that applies."""

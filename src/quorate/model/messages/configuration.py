@@ -57,7 +57,8 @@ PROBLEMS: Final[Messages] = {
     "managed_by_other": Message(
         "{kind} {name} belongs to the configuration file with the mark {label}",
         cause="Each object can be in one configuration file only. Otherwise the files would undo each other's changes.",
-        remedy="if this is the file with the mark {label}, begin it with the line managed_by: {label}. Otherwise delete "
+        remedy="if this is the file with the label {label}, begin it with the line managed_by: {label}. "
+        "Otherwise delete "
         "the object from one of the files; to give it to this file, set its managed_by to an empty text first",
     ),
     "resource_type_differs": Message(

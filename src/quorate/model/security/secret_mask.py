@@ -28,7 +28,7 @@ class SecretMask:
     """Replaces secrets with `***`, including their URL, JSON, shell and base64 encodings."""
 
     def __init__(self, parts: Iterable[str] = ()) -> None:
-        """Create a mask for the single-line secret strings in `parts`, as `secret_rule.substrings_to_mask` returns them."""
+        """Create a mask for the single-line secret strings in `parts`, from `substrings_to_mask`."""
         self.parts = tuple(dict.fromkeys(parts))
         self._encodings = sorted({form for part in self.parts for form in _encodings(part) if len(form) > 1})
         self._longest = max(map(len, self._encodings), default=0)

@@ -21,7 +21,7 @@ _AFTER_USER: Final = re.compile(r"[^%]+%(?!20|40|5[Cc])(.+)")
 """CIFS accepts `username=NAME%PASSWORD`. The exceptions are the blank, @ and \\ of a name in a URL."""
 _URL_REST: Final = re.compile(r"https?://[^\s/]+/(\S{8,})")
 _SWITCHES: Final = frozenset({"true", "false", "yes", "no", "on", "off", "none", "0", "1"})
-URL_PASSWORD_LABEL: Final = "the password in a URL"
+URL_PASSWORD_LABEL: Final = "the password in a URL"  # noqa: S105
 
 
 def is_secret_name(name: str) -> bool:
@@ -33,7 +33,8 @@ def is_secret_name(name: str) -> bool:
 def secrets_in_text(text: str) -> Iterator[tuple[str, str]]:
     """Yield the name and value of each secret in a text such as `user=a,password=b` or `https://a:b@server`.
 
-    The name of a URL's password is `URL_PASSWORD_LABEL`. Paths, references to variables and values such as `true` are no secrets.
+    The name of a URL's password is `URL_PASSWORD_LABEL`. Paths, references to variables and values such as `true` are
+    no secrets.
     """
     for found in _ASSIGNMENT.finditer(text):
         name, value = found[1].lstrip("-"), found[2].strip("\"'")

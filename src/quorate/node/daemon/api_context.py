@@ -8,7 +8,7 @@ import functools
 import os
 import struct
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Final, Literal
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.worker.process import WORKER_LIMITS, WorkerProcess
@@ -18,12 +18,12 @@ from quorate.core.authority.timings import Timings
 from quorate.core.network.paths import PathState
 from quorate.core.quorum.member_health import parse_fsync_metrics
 from quorate.core.view.reasons import node_name
-from quorate.model.base import replace
+from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import QuorumStorageKind
+from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, PreflightRequest, PreflightResult
 from quorate.node.context import NodeContext
 from quorate.node.daemon.hosts import HostConnections
-from quorate.node.daemon.preflight_runner import PreflightRunner
 from quorate.node.daemon.support_data import SupportDataCollector
 from quorate.node.etcd.witness_log import WitnessLogPositionFile
 from quorate.node.keys.certificate_signer import CertificateSigner
@@ -37,6 +37,9 @@ from quorate.node.validation.probes import send_probes
 from quorate.ports.alerts import AlertSender
 from quorate.ports.fencing import FenceAgents
 from quorate.ports.secret_keys import SecretKeys
+from quorate.runtime.child_programs import ChildProgram
+from quorate.runtime.command_lines import python_module_argv
+from quorate.runtime.process_setup import quorate_environment
 from quorate.schema.probes import MachineProbeResults, ProbePlan
 from quorate.schema.support import MachineDescription
 from quorate.schema.validation import MachineInventory
@@ -49,6 +52,9 @@ if TYPE_CHECKING:
 METRICS_RETRY_INTERVAL_S = 0.3
 STORAGE_CHECK_TIMEOUT_S = 5.0
 """How long to wait for a quorum storage to respond. Slower storage counts as unfit."""
+PREFLIGHT_TIMEOUT_S: Final = 2.0
+"""Seconds after which an unresponsive check process is killed."""
+MAX_CONCURRENT_CHECKS: Final = 4
 
 
 class ApiContext:
@@ -188,3 +194,26 @@ class ApiContext:
     async def stop_node(self) -> None:
         """Start a clean stop of this node."""
         self._stop_node()
+
+
+# Run a resource type's preflight check of whether this node has what a new resource needs (decision 0184). The type's
+# code runs in a separate process, because it can be third-party code, and can block on a disk or a server.
+class PreflightRunner:
+    """Runs preflight checks on this node, with limited concurrency."""
+
+    def __init__(self, timeout_s: float = PREFLIGHT_TIMEOUT_S) -> None:
+        self._timeout_s = timeout_s
+        self._slots = asyncio.Semaphore(MAX_CONCURRENT_CHECKS)
+
+    async def run(self, request: PreflightRequest) -> PreflightResult | None:
+        """Run the resource type's check and return its response, or None on a timeout."""
+        argv = python_module_argv("quorate.resource_host.node_check")
+        timeout_s = LONG_PREFLIGHT_TIMEOUT_S if request.is_patient else self._timeout_s
+        program = ChildProgram(
+            argv, timeout_s=timeout_s, input=encode(request), errors="dropped", environment=quorate_environment()
+        )
+        try:
+            async with asyncio.timeout(timeout_s), self._slots:
+                return decode((await program.run()).output, PreflightResult, "response")
+        except (TimeoutError, OSError, CorruptData):
+            return None

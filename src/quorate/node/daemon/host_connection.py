@@ -291,7 +291,9 @@ class HostConnection:
 
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:
         if unknown := newer_properties(spec.type, spec.properties, self._release):  # it would refuse all changes
-            spec = replace(spec, stored_properties={name: one for name, one in spec.properties.items() if name not in unknown})
+            spec = replace(
+                spec, stored_properties={name: one for name, one in spec.properties.items() if name not in unknown}
+            )
             self._on_log(spec.id, "warning", f"{', '.join(unknown)} has no effect before `quorate node restart`")
         wanted = build_open_message(spec, self._find_related_names(spec), maintained=maintained)
         if self._writer is not None and self._opened.get(spec.id) != wanted:

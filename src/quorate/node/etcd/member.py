@@ -108,8 +108,8 @@ def learner_marker_path(data_dir: Path) -> Path:
 def archive_directory(data_dir: Path, never_voted: Path) -> str:
     """Archive a removed member's data directory, and return a log message that says what was done.
 
-    The last `MAX_ARCHIVED_DATA_DIRS` directories of voters are kept. A member that never voted has no unique data, so its
-    directory is deleted, together with the `never_voted` marker.
+    The last `MAX_ARCHIVED_DATA_DIRS` directories of voters are kept. A member that never voted has no unique data, so
+    its directory is deleted, together with the `never_voted` marker.
     """
     if never_voted.exists():
         shutil.rmtree(data_dir)

@@ -1,7 +1,7 @@
 """Sign certificates for nodes, users and witness hosts.
 
-`control.nodes.join` uses this module as its `Signer`. The CA keys are read from disk on demand and not kept in memory.
-The signing library is imported lazily too: it takes 10 MB, and most daemons never sign anything.
+`control.nodes.join` uses this module as its `CertificateIssuer`. The CA keys are read from disk on demand and not kept
+in memory. The signing library is imported lazily too: it takes 10 MB, and most daemons never sign anything.
 """
 
 from __future__ import annotations

@@ -87,8 +87,8 @@ def read_keys(directory: Path) -> NodeKeys:
 def key_file_contents(held: NodeKeys) -> dict[str, bytes]:
     """Return the content of every file with shared keys, by file name."""
     files = {
-        # The last step moves the previous CAs from NODE_CA_CERT_FILE to USER_CA_CERT_FILE. If it is interrupted between the two files,
-        # NODE_CA_CERT_FILE must still have them.
+        # The last step moves the previous CAs from NODE_CA_CERT_FILE to USER_CA_CERT_FILE. If it is interrupted between
+        # the two files, NODE_CA_CERT_FILE must still have them.
         key_names.USER_CA_CERT_FILE: held.user_cas.encode(),
         key_names.NODE_CA_CERT_FILE: held.node_cas.encode(),
         key_names.NODE_CA_KEY_FILE: held.node_ca_key.encode(),

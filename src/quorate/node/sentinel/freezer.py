@@ -131,7 +131,8 @@ class Freezer:
     def keep_only(self, groups: frozenset[str]) -> None:
         """Start killing every frozen group that is not in `groups`."""
         log(
-            f"frozen groups that have reached suspend_timeout_s and are killed: {len(self._frozen_groups.keys() - groups)}"
+            "frozen groups that have reached suspend_timeout_s and are killed: "
+            f"{len(self._frozen_groups.keys() - groups)}"
         )
         self._frozen_groups = {group: resources for group, resources in self._frozen_groups.items() if group in groups}
         self._terminate_unless_frozen(self._handles.held)

@@ -140,8 +140,8 @@ class HandlesServer:
     def terminate_orphans(self) -> str:
         """Terminate the resource processes and addresses that a previous sentinel left since the last boot.
 
-        Return the ID of the incarnation that is now known to be stopped, or "". Raises `OrphanCleanupError` if something
-        remains; the node must then not join the cluster (rule 13).
+        Return the ID of the incarnation that is now known to be stopped, or "". Raises `OrphanCleanupError` if
+        something remains; the node must then not join the cluster (rule 13).
         """
         deadline = boot_time_s() + ORPHAN_CLEANUP_TIMEOUT_S
         while ending := self._start_terminating_orphans():

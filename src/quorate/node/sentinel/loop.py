@@ -12,15 +12,14 @@ from typing import NamedTuple
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings, transition_timings
 from quorate.core.authority.lease import Lease, LeaseEffect, LeaseState
-from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal, Report
+from quorate.core.authority.messages import Acknowledgement, Heard, Heartbeat, Order, Peer, Renewal, Report
 from quorate.core.authority.suspension import SuspendLimitsByGroup
 from quorate.core.authority.timings import Timings
 from quorate.core.network.heartbeat_pauses import HeartbeatPauseTracker
 from quorate.core.network.heartbeat_schedule import HeartbeatSchedule
 from quorate.core.network.liveness import PeerMonitor
-from quorate.core.network.sessions import PeerSessions
+from quorate.core.network.sessions import DUPLICATE_NODE_EXPIRY_S, PeerSessions
 from quorate.model.quorum.member_log import RaftLogPosition
-from quorate.node.sentinel.heard_peers import summarize_peers
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 from quorate.wire.heartbeat import Frame
 
@@ -484,7 +483,7 @@ class SentinelLoop:
                 ended=lease.ended,
                 released_epoch=lease.released_epoch,
                 acting=lease.acting(now),
-                heard=summarize_peers(self.links, self.lease, self.exchange, self.paces, now),
+                heard=_summarize_peers(self.links, self.lease, self.exchange, self.paces, now),
                 silent=self.links.unreachable_peers(now),
                 unsettled=lease.order.unsettled,
                 watchdog_s=self.watchdog_s,
@@ -499,3 +498,33 @@ class SentinelLoop:
     def report_now(self, now: float) -> None:
         """Queue a status report for a newly connected daemon, with the last `Order` that its predecessor sent."""
         self._report(now, with_order=True)
+
+
+def _summarize_peers(
+    links: PeerMonitor, lease: Lease, exchange: HeartbeatExchange, paces: PeerTimings, now: float
+) -> tuple[Heard, ...]:
+    """Return the status of each peer, derived from its latest heartbeat and acknowledgement."""
+    heard = links.heard(now)
+    return tuple(
+        Heard(
+            peer=beat.sender,
+            epoch=beat.epoch,
+            up=beat.up,
+            acting=beat.acting,
+            silent=beat.sender not in heard,
+            heard=beat.heard,
+            mutual=beat.mutual,
+            ended=beat.ended,
+            released_epoch=beat.released_epoch,
+            acknowledged=lease.acknowledged_since(beat.sender) > now - paces.of(beat.sender.node).suspicion_s,
+            boot_id=beat.boot_id,
+            log=beat.log,
+            log_in_use=beat.log_in_use,
+            log_led=beat.log_led,
+            seen_log=exchange.own_log_seen.get(beat.sender.node),
+            refuses=now - exchange.refused_at.get(beat.sender.node, -DUPLICATE_NODE_EXPIRY_S) < DUPLICATE_NODE_EXPIRY_S,
+            suspended=beat.suspended,
+            at=at,
+        )
+        for beat, at in links.latest_heartbeats()
+    )

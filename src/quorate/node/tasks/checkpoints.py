@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import hashlib
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
@@ -30,8 +31,8 @@ from quorate.model.base import MutableState, field
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.checkpoint_encryption import CheckpointCipher
 from quorate.node.tasks.checkpoint_store import CheckpointWriter, StoredCheckpoint, read_stored_checkpoint
+from quorate.ports.secret_keys import DecryptionError
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_executor import DiskExecutor
@@ -270,3 +271,55 @@ class CheckpointTask:
 
 def _same_content(known: Versioned[CheckpointState] | None, stored: CheckpointState) -> bool:
     return stored.digest == (known.record.digest if known is not None else "")
+
+
+# Encrypt the content of secret checkpoints before it is stored (CK-07). Other checkpoints are stored unencrypted. The
+# key is derived from the newest key for secrets, which only the cluster's nodes have. The ciphertext is bound to its
+# resource and checkpoint. After a key replacement, the content has another digest, so the checkpoint is saved again.
+#
+# The cipher module (`adapters.encryption`) is imported for the first secret checkpoint, because it takes 10 MB that
+# most daemons never need.
+class UnusableCheckpointError(Exception):
+    """The stored content of a checkpoint cannot be verified or decrypted on this node."""
+
+
+class CheckpointCipher:
+    """Encrypts and decrypts the content of checkpoints."""
+
+    def __init__(self, key_file: Path) -> None:
+        self._key_file = key_file
+
+    def encrypt(self, packed: bytes, resource: str, checkpoint: Checkpoint) -> tuple[str, bytes]:
+        """Return the digest and the content to store for a checkpoint, encrypted if the checkpoint is secret.
+
+        Raises OSError if this node has no key for secrets.
+        """
+        if not checkpoint.secret:
+            return hashlib.sha256(packed).hexdigest(), packed
+        from quorate.adapters import encryption
+
+        try:
+            key = encryption.read_keyring_file(self._key_file).checkpoint_keys()[0]
+        except DecryptionError as problem:
+            raise OSError(str(problem)) from problem
+        return encryption.keyed_digest(key, packed), encryption.seal(key, packed, f"{resource}/{checkpoint.id}")
+
+    def decrypt(self, stored: StoredCheckpoint, resource: str, checkpoint: Checkpoint) -> bytes:
+        """Return the packed file tree from the stored content of a checkpoint. Raises UnusableCheckpointError."""
+        packed = stored.content
+        if not checkpoint.secret:
+            if hashlib.sha256(packed).hexdigest() != stored.state.digest:
+                raise UnusableCheckpointError("the stored data do not match their checksum")
+            return packed
+        from quorate.adapters import encryption
+
+        why = ""
+        try:
+            for key in encryption.read_keyring_file(self._key_file).checkpoint_keys():
+                with contextlib.suppress(DecryptionError):
+                    return encryption.decrypt(key, packed, f"{resource}/{checkpoint.id}")
+        except DecryptionError as problem:
+            why = str(problem)
+        raise UnusableCheckpointError(
+            why or "it was encrypted in another cluster or for another object, or it is damaged"
+        )

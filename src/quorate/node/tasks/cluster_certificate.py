@@ -55,7 +55,10 @@ class ClusterCertificateTask:
                 )
 
     async def check(self) -> None:
-        """Issue a certificate if needed, and install the current one. Raises StoreError, DecryptionError and OSError."""
+        """Issue a certificate if needed, and install the current one.
+
+        Raises StoreError, DecryptionError and OSError.
+        """
         view, coordinator = self._context.view, self._context.view.authority.coordinator
         is_due = self._context.leads() and needs_new_certificate(view, self._context.wall_time_s())
         if coordinator is not None and is_due:

@@ -156,8 +156,8 @@ def is_store_rolled_back(now: StoreSnapshot, cluster_id: str, previous: Backup) 
 
     A key last written before the snapshot must have the same value in both. Otherwise the cluster was started from
     older data and has written since, so its revision may by now be higher than the snapshot's. Every cluster start
-    writes a key that reveals this (`keys.FORMED`). Revisions of different clusters or generations cannot be compared;
-    the result is then False.
+    writes a key that reveals this (`keys.CLUSTER_FORMATION`). Revisions of different clusters or generations cannot be
+    compared; the result is then False.
     """
     read_at = previous.manifest
     if (cluster_id, now.position.generation) != (read_at.cluster_id, read_at.generation):

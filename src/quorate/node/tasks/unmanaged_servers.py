@@ -20,7 +20,7 @@ from quorate.core.group_run.unmanaged import (
     unmanaged_servers_status,
     vm_action,
 )
-from quorate.files.processes import send_signal
+from quorate.files.processes import Process, is_managed, processes_of, read_process, send_signal
 from quorate.model import keys
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.problems import Problem
@@ -30,11 +30,10 @@ from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.reports import StoreChangeWaiter, write_status
-from quorate.node.tasks.server_search import UnmanagedServerFinder
 from quorate.ports.store import StoreError
 from quorate.resources.postgresql.config.manifest import MANIFEST as POSTGRESQL
 from quorate.resources.redis.manifest import MANIFEST as REDIS
-from quorate.resources.server_processes import SERVER_FINDERS, RunningServer, ServerKey
+from quorate.resources.server_processes import SERVER_FINDERS, RunningServer, ServerKey, user_ids
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
@@ -54,6 +53,8 @@ SEARCH_TIMEOUT_S: Final = 5.0
 JOIN_TIMEOUT_S: Final = 20.0
 """Seconds after startup in which the daemon stops no server based on its saved list or a missing first lease."""
 _DEFAULTS: Final = {kind.name: {one.name: one.default for one in kind.properties} for kind in (POSTGRESQL, REDIS)}
+USER_CACHE_TTL_S: Final = 60.0
+"""How long user IDs are cached, because each lookup can query an LDAP server."""
 
 
 class WatchedServer(Value, frozen=True, kw_only=True):
@@ -83,7 +84,7 @@ class UnmanagedServerTask:
         self.report = UnmanagedServersStatus()
         self._watches: Mapping[str, WatchedServer] = {}
         self._must_save, self._must_report = asyncio.Event(), asyncio.Event()
-        self._searches = {kind: UnmanagedServerFinder(kind, sentinel, search_timeout_s) for kind in SERVER_FINDERS}
+        self._searches = {kind: _UnmanagedServerFinder(kind, sentinel, search_timeout_s) for kind in SERVER_FINDERS}
         self._disk = DiskExecutor("the disk of this node", search_timeout_s)
         self._joins_until_s: float | None = None
         self._seen = set[str]()
@@ -261,3 +262,52 @@ class UnmanagedServerTask:
         is_up = context.node in context.view.authority.up()
         shown = server_problems(unmanaged_servers_status(context.view, context.node), name) if is_up else []
         return [one for one in server_problems(self.report, name) if one not in shown]
+
+
+class _UnmanagedServerFinder:
+    """Finds servers of one resource type that the cluster did not start. `sentinel` is the local sentinel's PID."""
+
+    def __init__(self, kind: str, sentinel: int, timeout_s: float) -> None:
+        self.has_failed = False
+        """True if the last search failed or timed out."""
+        self._kind, self._sentinel = kind, sentinel
+        self._thread = DiskExecutor("a disk or the user database", timeout_s)
+        self._users: dict[tuple[str, ...], set[int]] = {}
+        self._users_until_s = 0.0
+        self._processes: dict[tuple[int, int, int], Process | None] = {}
+        """The cache of inspected processes. The value is None for kernel threads and processes that the cluster
+        manages."""
+
+    async def run(self, servers: Mapping[str, ServerKey]) -> dict[str, RunningServer]:
+        """Return the unmanaged running server of each resource in `servers` that has this finder's type."""
+        own = {resource: key for resource, key in servers.items() if key.type == self._kind}
+        try:
+            found = await self._thread.run(lambda: self._find(own)) if own else {}
+        except (DiskNotResponding, OSError) as problem:
+            if not self.has_failed:
+                log.warning("unmanaged server", detail=f"the search for type {self._kind} has failed: {problem}")
+            self.has_failed = True
+            return {}
+        self.has_failed = False
+        return found
+
+    def _find(self, servers: Mapping[str, ServerKey]) -> dict[str, RunningServer]:
+        names = {key.users for key in servers.values()}
+        if names != set(self._users) or boot_time_s() >= self._users_until_s:
+            self._users = {users: user_ids(users) for users in names}
+            self._users_until_s = boot_time_s() + USER_CACHE_TTL_S
+        current = set(processes_of({user for ids in self._users.values() for user in ids}))
+        known = {entry: one for entry, one in self._processes.items() if entry in current}
+        for entry in current - known.keys():
+            process = read_process(entry[0])
+            if process is None or process.is_dying or process.user != entry[1]:
+                continue
+            if (managed := is_managed(process, self._sentinel)) is not None:
+                known[entry] = None if managed or process.is_kernel_thread else process
+        found = {}
+        for resource, key in servers.items():
+            candidates = [one for one in known.values() if one is not None and one.user in self._users[key.users]]
+            if (server := SERVER_FINDERS[key.type](key, candidates)) is not None:
+                found[resource] = server
+        self._processes = {} if found else known  # never send a signal based on cached data
+        return found

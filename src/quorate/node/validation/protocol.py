@@ -5,7 +5,8 @@ message is one line of JSON:
 
 1. The machine sends its `MachineInventory`.
 2. It receives a `ProbePlan`, starts listening, and sends `ListeningMessage`.
-3. When all machines listen, it receives an empty line. It probes all others, and sends `MachineProbeResults`. Meanwhile the
+3. When all machines listen, it receives an empty line. It probes all others, and sends `MachineProbeResults`. Meanwhile
+the
    first machine holds a lock in each shared directory and a reservation on each unused disk, and the others try to take
    them.
 4. When all machines have sent their probes, it receives another empty line, releases its locks and reservations, and

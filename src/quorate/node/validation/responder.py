@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import os
+import tempfile
+import time
 from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import BinaryIO, Final
 
+from quorate.files.listening import listening_program
 from quorate.model.base import Value, decode, encode, replace
-from quorate.model.problems import Refused
+from quorate.model.problems import Problem, Refused, error
+from quorate.model.quorum.configuration import QuorumStorageKind
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
+from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.node.validation.facts import collect_facts, resolve_host_names, wall_time_s
-from quorate.node.validation.idle_machine import measure_fsync_latency_ms, port_conflicts, storage_problems
 from quorate.node.validation.probes import ProbeListener, send_probes
 from quorate.node.validation.protocol import MAX_LINE_BYTES, ListeningMessage
 from quorate.node.validation.shared_disks import ReservationTest, disk_busy_reasons, reservation_keys
@@ -22,6 +28,12 @@ from quorate.schema.validation import MachineInventory
 
 IDLE_TIMEOUT_S: Final = 60.0
 """The responder stops listening if the initiating machine sends nothing for this long."""
+FSYNC_TEST_WRITE_COUNT: Final = 100
+FSYNC_TEST_BLOCK_BYTES: Final = 4096
+STORAGE_TIMEOUT_S: Final = 5.0
+"""The timeout for a shared directory or disk."""
+MAX_FSYNC_TEST_DURATION_S: Final = 2.0
+"""The maximum duration of the latency test: no write starts after it."""
 
 
 async def examine_machine(file_paths: FilePaths, storage: Iterable[str] = ()) -> MachineInventory:
@@ -37,8 +49,8 @@ async def examine_machine(file_paths: FilePaths, storage: Iterable[str] = ()) ->
     except Refused:
         settings = Settings()  # the facts contain the problems of the settings
     ports, sync_ms = await asyncio.gather(
-        in_thread(port_conflicts, settings, [one.address for one in facts.addresses]),
-        in_thread(measure_fsync_latency_ms, file_paths),
+        in_thread(_port_conflicts, settings, [one.address for one in facts.addresses]),
+        in_thread(_measure_fsync_latency_ms, file_paths),
     )
     unfit = [problem for path in storage for problem in await storage_problems(path)]
     disks, keys = await in_thread(disk_busy_reasons, storage), await in_thread(reservation_keys, storage)
@@ -105,3 +117,45 @@ async def _next_line(lines: asyncio.StreamReader) -> bytes:
             return await lines.readline()
     except TimeoutError:
         return b""
+
+
+def _port_conflicts(settings: Settings, addresses: Iterable[str]) -> tuple[Problem, ...]:
+    """Return a problem for each TCP port of a node that another program uses at one of these addresses."""
+    ports = (settings.api_port, settings.client_port, settings.peer_port, settings.console_port)
+    used = {port: program for port in ports for address in addresses if (program := listening_program(address, port))}
+    return tuple(error("validation_port_in_use", port=port, program=program) for port, program in used.items())
+
+
+async def storage_problems(path: str) -> tuple[Problem, ...]:
+    """Check that a shared directory supports locks, or a shared disk reservations, as quorum storage requires.
+
+    Return the problems found. A small temporary file is created in a directory; a disk is not modified.
+    """
+    kind: QuorumStorageKind = "block_device" if await in_thread(Path(path).is_block_device) else "directory"
+    return await quorum_storage_problems(kind, path, timeout_s=STORAGE_TIMEOUT_S)
+
+
+def _measure_fsync_latency_ms(file_paths: FilePaths) -> float:
+    """Return the mean latency in ms of a small write plus fdatasync, as etcd does for its log.
+
+    The temporary file is in the node's state directory, or its nearest existing parent. Return -1 if this user cannot
+    write there.
+    """
+    directory = file_paths.state
+    while not directory.is_dir():
+        directory = directory.parent
+    try:
+        with tempfile.TemporaryFile(dir=directory) as file:
+            return _write(file.fileno())
+    except OSError:
+        return -1.0
+
+
+def _write(descriptor: int) -> float:
+    block = os.urandom(FSYNC_TEST_BLOCK_BYTES)
+    began_s, writes, passed_s = time.perf_counter(), 0, 0.0
+    while writes < FSYNC_TEST_WRITE_COUNT and passed_s < MAX_FSYNC_TEST_DURATION_S:
+        os.write(descriptor, block)
+        os.fdatasync(descriptor)
+        writes, passed_s = writes + 1, time.perf_counter() - began_s
+    return round(1000 * passed_s / writes, 3)

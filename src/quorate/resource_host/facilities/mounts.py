@@ -415,7 +415,10 @@ def _handle(path: str) -> FileSystemHandle | NetworkFileSystemHandle:
 def _busy_message(path: str, number: int, mounts: list[Mount]) -> str:
     if found := hidden_holders.list_suspected_holders(path, number):
         more = f", and {len(found) - MAX_LISTED_PROCESSES} more" if found[MAX_LISTED_PROCESSES:] else ""
-        return f"{path} is still in use: {', '.join(found[:MAX_LISTED_PROCESSES])}{more}; stop each such process on this node"
+        return (
+            f"{path} is still in use: {', '.join(found[:MAX_LISTED_PROCESSES])}{more}; stop each such "
+            "process on this node"
+        )
     places = ", ".join(str(mount.point) for mount in with_submounts(mounts)) or "not by a mount of this node"
     return f"{path} is still in use: {places}; no process was found. If this lasts, restart the machine"
 

@@ -15,16 +15,18 @@ import itertools
 import os
 import signal
 from collections.abc import Awaitable, Callable
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
+from quorate.adapters import systemd
 from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, SandboxedProcess
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.adapters.process.sandbox import Sandbox as LaunchedSandbox
 from quorate.adapters.program_cgroups import CgroupLimits, LimitsUnavailable, ProgramCgroup, initial_controllers
+from quorate.files.cgroups import cgroup_directory, cgroup_of
+from quorate.files.mounts import mounts_are_shared
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.program_socket import ProgramSocket
-from quorate.resource_host.facilities.sandbox_cgroup import sandbox_parent_cgroup
 from quorate.runtime.overriding import override
 from quorate.runtime.process_setup import resource_environment
 from quorate.runtime.tasks import start_task
@@ -41,6 +43,10 @@ from quorate.sdk.facilities import (
     Sandbox,
 )
 from quorate.wire.handles import CgroupHandle, Handle, ProcessHandle
+
+_lock = asyncio.Lock()
+_cached: list[Path | None] = []
+"""The cached result, once there is one. All sandboxes of a host must be alike, because they read the same PID files."""
 
 
 class HostedProgram(RunningProgram):
@@ -202,7 +208,7 @@ class ProcessManager(Processes):
         self._check_lease()
         registration = _SentinelRegistration(self._resource_id, self._handles, self._check_lease)
         try:
-            if sees_machine and (parent := await sandbox_parent_cgroup()) is not None:
+            if sees_machine and (parent := await _sandbox_parent_cgroup()) is not None:
                 opened = await self._launcher.open_machine_sandbox(parent, registration.register_cgroup)
             else:
                 opened = await self._launcher.open_sandbox(registration.register)
@@ -395,3 +401,32 @@ class ProgramLimiter:
                 f"this node cannot limit the program to {limits_text}: {problem}. Let systemd start the node with "
                 "Delegate=yes, or set the property to 0"
             ) from problem
+
+
+# Find the parent cgroup for sandboxes that share the host's PID namespace, if they are safe here (decision 0206).
+async def _sandbox_parent_cgroup() -> Path | None:
+    """Return the parent cgroup for sandboxes without a PID namespace, or None if they would be unsafe here.
+
+    They are safe only if systemd kills that whole cgroup when the sentinel, this process's parent, dies. Raises
+    CannotStart if systemd cannot be queried.
+    """
+    async with _lock:
+        if not _cached:
+            _cached.append(await _find_parent())
+    return _cached[0]
+
+
+async def _find_parent() -> Path | None:
+    own = PurePosixPath(cgroup_of())
+    unit = next((group for group in (own, *own.parents) if group.suffix == ".service"), None)
+    if unit is None or os.geteuid() != 0 or not systemd.is_booted_with_systemd() or not mounts_are_shared():
+        return None
+    if not (cgroup_directory(str(unit)) / "cgroup.kill").exists():  # cgroup v1, or a kernel before 5.14
+        return None
+    needed = {"KillMode": "mixed", "SendSIGKILL": "yes", "Delegate": "yes", "MainPID": str(os.getppid())}
+    try:
+        if await systemd.show_unit_properties(unit.name, *needed) != needed:
+            return None
+    except systemd.SystemdFailed as problem:
+        raise CannotStart(f"systemd does not report the settings of {unit.name}: {problem}") from problem
+    return cgroup_directory(str(unit if own == unit else own.parent))

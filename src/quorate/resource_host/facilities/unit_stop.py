@@ -1,7 +1,7 @@
 """Stop a systemd unit that needs its stop commands, and verify that they have worked (decision 0207).
 
-The resource host calls `stop_and_verify_unit`. If it cannot, for example after the lease has expired, the sentinel runs this
-module as a program, which exits once the unit has stopped.
+The resource host calls `stop_and_verify_unit`. If it cannot, for example after the lease has expired, the sentinel runs
+this module as a program, which exits once the unit has stopped.
 """
 
 from __future__ import annotations

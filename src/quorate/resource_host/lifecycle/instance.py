@@ -1,39 +1,39 @@
 """Run one resource in a resource host: call its type as `resource_host.lifecycle.state_machine` decides.
 
 `handle_event` passes an event to the state machine and executes the effects, such as a call into the resource type.
-When that call returns, its result is the next event. `ResourceTypeCaller` makes the calls, and `Terminator` terminates the
-resource.
+When that call returns, its result is the next event. `ResourceTypeCaller` makes the calls, and `Terminator` terminates
+the resource.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Iterator, Mapping
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Protocol, assert_never, cast
 
+from quorate.files.path_uses import USES_CHECKED_BEFORE_START, unsafe_path_error
 from quorate.model.base import replace
 from quorate.model.resources.agents import is_ocf_agent_type
 from quorate.model.resources.properties import ApplyTime, PropertyValue
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import NEVER_MS, Manifest
 from quorate.model.security.secret import Secret
 from quorate.resource_host.facilities.bundle import Facilities
 from quorate.resource_host.facilities.start_markers import AgentAction, StartMarkerStore
 from quorate.resource_host.lifecycle import phases, state_machine
 from quorate.resource_host.lifecycle.context import LOG_RATE_LIMIT, ContextHost, InstanceContext
 from quorate.resource_host.lifecycle.health_check import OUTAGE_RETRY_DELAY_S, PeriodicHealthCheck
-from quorate.resource_host.lifecycle.notifications import Notification, spec_change_notifications
 from quorate.resource_host.lifecycle.program_reports import ProgramStatusTracker
 from quorate.resource_host.lifecycle.replica import ReplicaRunner
-from quorate.resource_host.lifecycle.safe_paths import PathSafetyChecker
 from quorate.resource_host.lifecycle.start_retry import start_with_retry
 from quorate.resource_host.lifecycle.terminator import Terminator
 from quorate.resource_host.lifecycle.type_calls import INFINITE_TIMEOUT_S, ResourceTypeCaller
 from quorate.resource_host.outages import OutageDetector
 from quorate.resource_host.type_code import RateLimiter, call_type_method, safe_text
 from quorate.runtime.clock import boot_time_s, running_time_s, total_frozen_s
+from quorate.runtime.disk_executor import DiskExecutor
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import FacilityError, HoldRefused
@@ -63,6 +63,9 @@ if TYPE_CHECKING:
 
 PROBE_INSTANCE_ID_SUFFIX: Final = "~"
 """Appended to the resource ID for a temporary instance that only probes or stops a stray OCF resource."""
+Notification = tuple[str, Callable[[], Coroutine[Any, Any, None]]]
+"""The name of a notification, for logs and timeouts, and the callback that delivers it."""
+DISK_TIMEOUT_S: Final = 30.0
 
 
 class ResourceHost(ContextHost, Protocol):
@@ -160,7 +163,7 @@ class Instance:
             partial(resource_host.force_cleanup, self.resource_id),
             partial(resource_host.log, self.resource_id),
         )
-        self._paths = PathSafetyChecker(kind.manifest)
+        self._paths = _PathSafetyChecker(kind.manifest)
         self._terminate_task: asyncio.Task[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._health_check = PeriodicHealthCheck(lambda: resource_host.report(self.state()), resource_host.outages)
@@ -227,7 +230,7 @@ class Instance:
         unless the manifest says otherwise. The type is notified if the resource's name, group or dependencies have
         changed.
         """
-        notifications = tuple(spec_change_notifications(self._type, self.spec, spec))
+        notifications = tuple(_spec_change_notifications(self._type, self.spec, spec))
         if notifications:
             self._notification_task = start_task(
                 self._notify_type(self._notification_task, notifications), f"tell {self.resource_id}"
@@ -593,3 +596,34 @@ def _intervals(spec: Open, kind: type[ResourceType]) -> phases.ResourceTimings:
     pending_s = INFINITE_TIMEOUT_S if spec.pending_timeout_ms == NEVER_MS else spec.pending_timeout_ms / 1000
     looks_alive_s = INFINITE_TIMEOUT_S if kind.manifest.watches_itself else spec.looks_alive_poll_interval_ms / 1000
     return phases.ResourceTimings(looks_alive_s, spec.is_alive_poll_interval_ms / 1000, pending_s)
+
+
+# Notify a resource type that its resource's name, group or dependencies have changed (decision 0112).
+def _spec_change_notifications(type_object: ResourceType, before: Open, now: Open) -> Iterator[Notification]:
+    """Yield, in order, the notifications that a resource type must get after a spec change.
+
+    Other resources appear under their current names, or under their last names if they no longer exist.
+    """
+    if before.name != now.name:
+        yield "renamed", partial(type_object.renamed, before.name)
+    if before.group_id != now.group_id:
+        yield "leaving group", partial(type_object.leaving_group, before.group)
+        yield "joining group", partial(type_object.joining_group, now.group)
+    for other in sorted(before.depends_on.keys() - now.depends_on.keys()):
+        yield "dependency removed", partial(type_object.dependency_removed, other, before.depends_on[other])
+    for other in sorted(now.depends_on.keys() - before.depends_on.keys()):
+        yield "dependency added", partial(type_object.dependency_added, other, now.depends_on[other])
+
+
+# Keep a resource type from using a path that an unprivileged user of this node can modify (decision 0222).
+class _PathSafetyChecker:
+    """Checks that no unprivileged user can modify the paths in a resource's properties."""
+
+    def __init__(self, manifest: Manifest) -> None:
+        self._definitions = manifest.properties
+        self._disk = DiskExecutor("its disk", DISK_TIMEOUT_S)
+
+    async def require_safe(self, values: Mapping[str, PropertyValue]) -> None:
+        """Raise CannotComeOnlineHere if an unprivileged user of this node can modify a path in the properties."""
+        if refusal := await unsafe_path_error(self._definitions, values, USES_CHECKED_BEFORE_START, self._disk):
+            raise CannotComeOnlineHere(refusal)

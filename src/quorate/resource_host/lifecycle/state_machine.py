@@ -1,9 +1,9 @@
 """The state machine of one resource in a resource host (behaviours 03 §1.2, behaviours 04 sections 5 and 7).
 
-`step(resource, event, now)` returns the new state and the effects. `next_tick_time(resource)` returns when `Tick` is due.
-Both are pure functions, and `resource_host.lifecycle.instance` executes the effects. Commands are not queued: the state
-only records whether the resource should be online or offline now. As soon as no call into the resource type is running,
-the resource starts or stops accordingly.
+`step(resource, event, now)` returns the new state and the effects. `next_tick_time(resource)` returns when `Tick` is
+due. Both are pure functions, and `resource_host.lifecycle.instance` executes the effects. Commands are not queued: the
+state only records whether the resource should be online or offline now. As soon as no call into the resource type is
+running, the resource starts or stops accordingly.
 
     phase        what runs     online requested       offline requested          terminate, failure, lease expiry
     OFFLINE      nothing       call online: STARTING  stay                       stay

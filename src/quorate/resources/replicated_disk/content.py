@@ -9,7 +9,7 @@ from __future__ import annotations
 import struct
 from typing import Final, Literal
 
-from quorate.model.base import LocalValue, Value
+from quorate.model.base import LocalValue, Value, field
 from quorate.model.text.amounts import format_size
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
@@ -27,7 +27,7 @@ class GenerationIds(Value, frozen=True, kw_only=True):
     current: int = UUID_JUST_CREATED
     base: int = 0
     """The bitmap UUID: the generation since which DRBD has tracked every changed block. 0 if there is none."""
-    history: tuple[int, ...] = ()
+    history: tuple[int, ...] = field(default=(), name="former")
 
     def has(self, uuid: int) -> bool:
         """Return True if this UUID is the current generation, or an earlier one."""

@@ -39,7 +39,8 @@ SLOW_OPERATION_TIMEOUT_S: Final = 3600.0
 """The timeout for operations whose duration grows with the size of the disk."""
 USERMODE_HELPER: Final = Path("/sys/module/drbd/parameters/usermode_helper")
 DISK_FAILED_MARKER, STATE_FILE_SYMLINK = drbd.DISK_FAILED_MARKER, "note"
-"""After a disk error, the handler creates the marker `DISK_FAILED_MARKER`, and truncates the file to which `STATE_FILE_SYMLINK` links."""
+"""After a disk error, the handler creates the marker `DISK_FAILED_MARKER`, and truncates the file to which
+`STATE_FILE_SYMLINK` links."""
 DRBD_ATTACH_OPTIONS: Final = (
     "--fencing=resource-and-stonith",
     "--on-io-error=call-local-io-error",

@@ -123,7 +123,8 @@ EXPORT {{
   Export_Id = 1; Path = "{settings.directory}"; Pseudo = "{settings.directory}";
   SecType = sys; Protocols = 4; Access_Type = None; PrivilegedPort = {str(settings.privileged_ports).lower()};
   CLIENT {{
-    Protocols = 4; Clients = {", ".join(settings.clients)}; Access_Type = {access}; Squash = {SQUASH_OPTIONS[settings.squash]};
+    Protocols = 4; Clients = {", ".join(settings.clients)}; Access_Type = {access};
+    Squash = {SQUASH_OPTIONS[settings.squash]};
   }}
   FSAL {{ Name = VFS; }}
 }}

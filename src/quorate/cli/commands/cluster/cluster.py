@@ -40,7 +40,7 @@ LAZY_SUBCOMMANDS = {
 """The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
 
 
-@click.group(cls=PropertyCommandGroup, places=LAZY_SUBCOMMANDS)
+@click.group(cls=PropertyCommandGroup, lazy_subcommands=LAZY_SUBCOMMANDS)
 def cluster() -> None:
     """Create, show, change, back up, stop and destroy the cluster."""
 

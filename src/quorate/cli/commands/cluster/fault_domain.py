@@ -9,9 +9,9 @@ import click
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
 from quorate.model.base import CorruptData, decode
-from quorate.model.cluster.fault_domains import FaultDomainKind
+from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS, FaultDomainKind
 from quorate.model.problems import Refused, error
-from quorate.output.fault_domains import fault_domains_page
+from quorate.output.page import Page, Section, Table
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, NewFaultDomain
 
 
@@ -41,7 +41,7 @@ def list_domains(session: Session) -> None:
     Example:
       quorate cluster fault-domain list
     """
-    session.show(session.fetch(FaultDomainList, "fault-domains"), fault_domains_page)
+    session.show(session.fetch(FaultDomainList, "fault-domains"), _fault_domains_page)
 
 
 @fault_domain.command()
@@ -120,3 +120,20 @@ def delete(session: Session, name: str) -> None:
       quorate cluster fault-domain delete rack4
     """
     session.finish(session.change("DELETE", "fault-domains", name), "deleted")
+
+
+def _fault_domains_page(found: FaultDomainList) -> Page:
+    """Return a page with one row for each fault domain, indented like a tree."""
+    if not found.domains:
+        return Page((Section(sentences=("there are no fault domains",)),))
+    rows = tuple(
+        (
+            "  " * FAULT_DOMAIN_KINDS.index(one.kind) + one.name,
+            one.kind,
+            ", ".join(one.nodes) or "-",
+            one.location,
+            one.description,
+        )
+        for one in found.domains
+    )
+    return Page((Section(table=Table(("name", "kind", "nodes", "location", "description"), rows)),))

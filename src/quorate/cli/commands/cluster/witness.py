@@ -86,7 +86,8 @@ def join(
         return session.print_json(record)
     echo(f"{record.name} is a witness host of cluster {record.cluster_name} at {record.address}:{record.peer_port}")
     echo(
-        f"next: start the witness host on this machine: {start_command_hint('quorate-witness', 'quorate witness serve')}"
+        "next: start the witness host on this machine: "
+        f"{start_command_hint('quorate-witness', 'quorate witness serve')}"
     )
     echo("then let it vote, on a node of the cluster:")
     echo(f"  quorate quorum set node_and_disk_majority --witness {record.address}:{record.peer_port}")

@@ -43,7 +43,7 @@ LAZY_SUBCOMMANDS = {
 """The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
 
 
-@click.group(cls=PropertyCommandGroup, places=LAZY_SUBCOMMANDS)
+@click.group(cls=PropertyCommandGroup, lazy_subcommands=LAZY_SUBCOMMANDS)
 def config() -> None:
     """Show, change, export and import the configuration, and rename objects."""
 

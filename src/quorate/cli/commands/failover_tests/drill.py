@@ -9,7 +9,8 @@ import click
 
 from quorate.cli.session import Session, change_command, read_command
 from quorate.client.errors import ChangeFailed, NotFinished
-from quorate.output.drills import drills_page
+from quorate.output.page import Page, Section, Table
+from quorate.output.times import format_utc_time
 from quorate.schema.drills import DrillList, NewDrill
 
 
@@ -105,7 +106,7 @@ def list_drills(session: Session) -> None:
     Example:
       quorate drill list
     """
-    session.show(session.fetch(DrillList, "drills"), drills_page)
+    session.show(session.fetch(DrillList, "drills"), _drills_page)
 
 
 def _start(session: Session, kind: str, target: str) -> NoReturn:
@@ -120,3 +121,13 @@ def _start(session: Session, kind: str, target: str) -> NoReturn:
         "the drill has succeeded",
         "the drill begins; its result will be in: quorate drill list",
     )
+
+
+def _drills_page(found: DrillList) -> Page:
+    """Return a page with one row for each drill, the newest first."""
+    if not found.drills:
+        return Page((Section(sentences=("there was no drill yet",)),))
+    rows = tuple(
+        (one.id, format_utc_time(one.at), one.author, f"{one.kind} {one.target}", one.summary) for one in found.drills
+    )
+    return Page((Section(table=Table(("id", "requested (UTC)", "by", "drill", "result"), rows)),))

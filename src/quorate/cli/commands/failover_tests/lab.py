@@ -339,7 +339,7 @@ def kill(name: str, node: str, roles: tuple[str, ...]) -> None:
     \b
     The processes are:
       sentinel  Sends heartbeats, and controls the other processes.
-      service   The daemon: coordinates the cluster, and serves the API.
+      daemon    Coordinates the cluster, and serves the API.
       host      Runs the resources.
       etcd      The node's member of the cluster database.
       storage   Controls the quorum storage.
@@ -350,7 +350,7 @@ def kill(name: str, node: str, roles: tuple[str, ...]) -> None:
 
     \b
     Example:
-      quorate lab kill 2 service etcd
+      quorate lab kill 2 daemon etcd
     """
     Lab.find(name).kill(node, roles)
 

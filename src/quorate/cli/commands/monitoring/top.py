@@ -26,7 +26,6 @@ def top(session: Session) -> None:
     Example:
       quorate top
     """
-
     streams = (sys.__stdin__, sys.__stdout__, sys.__stderr__)
     if os.environ.get("TERM", "dumb") == "dumb" or not all(
         stream is not None and stream.isatty() for stream in streams

@@ -27,7 +27,7 @@ from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequ
 from quorate.schema.objects import NodeList, NodeView
 
 
-@click.group(cls=PropertyCommandGroup, places={"check": "nodes.check:check"})
+@click.group(cls=PropertyCommandGroup, lazy_subcommands={"check": "nodes.check:check"})
 def node() -> None:
     """Add, run, pause, drain, stop, restart and evict nodes."""
 

@@ -23,7 +23,7 @@ from quorate.schema.groups import MoveRequest, NewGroup
 from quorate.schema.objects import GroupList, GroupView
 
 
-@click.group(cls=PropertyCommandGroup, places={"availability": "services.availability:availability"})
+@click.group(cls=PropertyCommandGroup, lazy_subcommands={"availability": "services.availability:availability"})
 def group() -> None:
     """Create, start, stop and move groups of resources.
 

@@ -27,7 +27,7 @@ LAZY_SUBCOMMANDS = {
 """The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
 
 
-@click.group(cls=PropertyCommandGroup, places=LAZY_SUBCOMMANDS)
+@click.group(cls=PropertyCommandGroup, lazy_subcommands=LAZY_SUBCOMMANDS)
 def resource() -> None:
     """Create, start, stop and change resources.
 

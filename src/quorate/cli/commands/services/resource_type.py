@@ -68,7 +68,6 @@ def register_type(session: Session, file: str) -> None:
     Example:
       quorate resource type register ./static_site.py
     """
-
     from quorate.model.resources.registered_type import MAX_TYPE_CODE_BYTES
 
     path = Path(file)

@@ -244,7 +244,8 @@ class RepositoryMaintainer:
             self.is_writer = False  # forces the writer to be recorded again
         if empty and not take_over:
             await self._pause_archiving(
-                f"repo{empty} is empty, so WAL fills the disk; mount its share, or begin it with {TAKE_REPOSITORY_COMMAND}"
+                f"repo{empty} is empty, so WAL fills the disk; mount its share, or begin it with "
+                f"{TAKE_REPOSITORY_COMMAND}"
             )
         if empty:
             await self._repository.run("stanza-create")

@@ -20,11 +20,11 @@ from quorate.resources.postgresql.backups.adoption import DataAdopter
 from quorate.resources.postgresql.backups.jobs import JobRunner, cancel_tasks
 from quorate.resources.postgresql.backups.maintenance import RepositoryMaintainer, wall_clock_s
 from quorate.resources.postgresql.backups.option_checks import check_schedules
+from quorate.resources.postgresql.backups.ownership import lacks_newest_backup
 from quorate.resources.postgresql.backups.record import BackupRecord, BackupRecordStore
 from quorate.resources.postgresql.backups.recovery import format_time
 from quorate.resources.postgresql.backups.repository import Repository
 from quorate.resources.postgresql.backups.restores import RestoreRunner
-from quorate.resources.postgresql.backups.standby_check import StandbyRepositoryChecker
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.positions import PrimaryState
@@ -52,6 +52,7 @@ coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false),
 coalesce(min(modification) < now() - interval '{MAX_ARCHIVE_DELAY_S} s', false)
 FROM pg_stat_archiver LEFT JOIN pg_ls_archive_statusdir() ON name LIKE '%.ready'
 GROUP BY last_failed_time, last_archived_time"""  # noqa: S608 - all words are our own
+STANDBY_CHECK_INTERVAL_S: Final = 300.0
 
 
 def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> bool:
@@ -79,7 +80,7 @@ class BackupManager:
         self._record, self._jobs, self._check = (
             BackupRecordStore(context),
             JobRunner(),
-            StandbyRepositoryChecker(self._repository),
+            _StandbyRepositoryChecker(self._repository),
         )
         self._is_primary, self._trouble = False, ""
 
@@ -228,7 +229,7 @@ class BackupManager:
         work, self._work, self._maintainer = self._work, None, None
         await cancel_tasks(*filter(None, [work]), *self._jobs.running("archive", "backup", "take", "verify"))
         self._failure, self._trouble, self._pause_s, self._due_s = "", "", MIN_BACKOFF_S, 0.0
-        self._check = StandbyRepositoryChecker(self._repository)
+        self._check = _StandbyRepositoryChecker(self._repository)
 
     async def stop_primary(self) -> None:
         """Cancel the primary's backup work. A running restore continues."""
@@ -386,3 +387,44 @@ class BackupManager:
         self._context.log(f"backup {target.backup} is verified")
         await self._record.update(location, verified_s=began_s, verify_failed_s=0.0)
         return DatabaseJobStatus(backups=(choice.backup.info,), archived_s=began_s)
+
+
+class _StandbyRepositoryChecker:
+    """Checks that this node sees the same backup repository as the primary, with the newest backup in it."""
+
+    def __init__(self, repository: Repository) -> None:
+        self.problem = ""
+        self._repository = repository
+        self._verified: BackupRecord | None = None
+        self._has_failed = False
+        self._due_s = 0.0
+
+    async def run(self, record: BackupRecord) -> None:
+        """Check the backup repository if a check is due, and store any error in `problem`.
+
+        An error is reported only after two consecutive failures, because the primary may be modifying the repository.
+        """
+        if record == self._verified and running_time_s() < self._due_s:
+            return
+        fault = await self._fault(record) if record.timeline and not record.only_reads else ""
+        self.problem = fault if self._has_failed else ""
+        self._verified, self._has_failed = None if fault else record, bool(fault)
+        self._due_s = running_time_s() + STANDBY_CHECK_INTERVAL_S
+
+    async def _fault(self, record: BackupRecord) -> str:
+        try:
+            catalog = await self._repository.catalog()
+            writer = await self._repository.read_writer(catalog)
+            if await self._repository.is_read_only():
+                return (
+                    f"the user {self._repository.settings.user} cannot write to the repository, so backups would stop "
+                    "after a failover; check the mount options and the permissions"
+                )
+        except ResourceProblem as problem:
+            return f"the repository cannot be read: {problem}"
+        if writer is not None and writer.id == record.writer and not lacks_newest_backup(record, catalog):
+            return ""
+        return (
+            "the repository is not the one that the primary writes to, so backups would stop after a failover; "
+            "mount the same share on all nodes, or use an object store"
+        )

@@ -6,7 +6,8 @@ import asyncio
 import contextlib
 import os
 import re
-from collections.abc import Callable, Coroutine
+import shutil
+from collections.abc import Callable, Coroutine, Iterable
 from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
@@ -14,6 +15,7 @@ from typing import Final, TypeVar
 from quorate.files.paths import locate_file
 from quorate.model.base import encode, replace
 from quorate.model.resources.database_jobs import AdoptableData, DatabaseJobRequest, RestoreTarget
+from quorate.model.text.amounts import format_size
 from quorate.resources.postgresql.backups.adoption import (
     WRITE_ORIGIN_SCRIPT,
     DataAdopter,
@@ -22,7 +24,6 @@ from quorate.resources.postgresql.backups.adoption import (
     require_renamable,
 )
 from quorate.resources.postgresql.backups.catalog import Backup, TimelineHistory
-from quorate.resources.postgresql.backups.disk_space import require_free_space_reserve, require_space
 from quorate.resources.postgresql.backups.jobs import cancel_tasks
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.recovery import PointInTimeRecovery
@@ -40,8 +41,10 @@ from quorate.sdk.resource_type import ResourceFailed, ResourceProblem
 T = TypeVar("T")
 
 SPACE_CHECK_INTERVAL_S: Final = 0.2
-RESTORE_DIRECTORY_SUFFIX: Final = "restored-"
+RESTORE_SUFFIX: Final = "restored-"
 """With the job id appended, the suffix of every directory that a restore creates."""
+MAX_RESERVE_BYTES: Final = 1 << 30
+"""The upper bound of the free space that a restore leaves on each disk. Below it, the reserve is 5% of the disk."""
 
 
 class RestoreRunner:
@@ -74,7 +77,7 @@ class RestoreRunner:
         if not await self._other.run_io(
             lambda: _unfinished_job_ids(settings)
         ):  # a restore deletes these, then rechecks
-            await self._other.run_io(lambda: require_space(directories, backup.info.size_bytes))
+            await self._other.run_io(lambda: _require_space(directories, backup.info.size_bytes))
         return restore_plan
 
     async def restore_alongside(
@@ -113,7 +116,7 @@ class RestoreRunner:
         task = start_task(work, "restore", raises=ResourceProblem)
         try:
             while not (await asyncio.wait({task}, timeout=SPACE_CHECK_INTERVAL_S))[0]:
-                await self._other.run_io(lambda: require_free_space_reserve(directories))
+                await self._other.run_io(lambda: _require_free_space_reserve(directories))
             return task.result()
         finally:
             await cancel_tasks(task)
@@ -123,7 +126,7 @@ class RestoreRunner:
     ) -> AdoptableData:
         backup = restore_plan.backup
         tablespaces = {
-            number: f"{re.sub(f'/{RESTORE_DIRECTORY_SUFFIX}[^/]*$', '', directory)}/{RESTORE_DIRECTORY_SUFFIX}{request.id}"
+            number: f"{re.sub(f'/{RESTORE_SUFFIX}[^/]*$', '', directory)}/{RESTORE_SUFFIX}{request.id}"
             for number, directory in backup.tablespaces.items()
         }
         recovery = await self._recovery(there, backup)
@@ -188,7 +191,7 @@ class RestoreRunner:
             directories = [
                 directory
                 for directory in await self._directories.mark_incomplete(there)
-                if directory.endswith(RESTORE_DIRECTORY_SUFFIX + job)
+                if directory.endswith(RESTORE_SUFFIX + job)
             ]
             await self._repository.shell(EMPTY_DIRECTORIES_SCRIPT, *directories, timeout_ms=BACKUP_RESTORE_TIMEOUT_MS)
             await self._other.run_io(partial(_remove_empty, directories))
@@ -197,7 +200,7 @@ class RestoreRunner:
 
 def _unfinished_job_ids(settings: Settings) -> list[str]:
     data = Path(settings.data_directory)
-    begin = f"{data.name}.{RESTORE_DIRECTORY_SUFFIX}"
+    begin = f"{data.name}.{RESTORE_SUFFIX}"
     return [
         note.name.removeprefix(begin).removesuffix(INCOMPLETE_MARKER_SUFFIX)
         for note in data.parent.glob(f"{begin}*{INCOMPLETE_MARKER_SUFFIX}")
@@ -206,7 +209,7 @@ def _unfinished_job_ids(settings: Settings) -> list[str]:
 
 def _sibling_settings(settings: Settings, job: str) -> Settings:
     data, log = (
-        directory and f"{directory}.{RESTORE_DIRECTORY_SUFFIX}{job}"
+        directory and f"{directory}.{RESTORE_SUFFIX}{job}"
         for directory in (settings.data_directory, settings.wal_directory)
     )
     return replace(settings, data_directory=data, wal_directory=log)
@@ -228,3 +231,28 @@ def _require_tablespaces(directory: str, backup: Backup, remedy: str) -> None:
                 f"backup {backup.info.name} lacks the tablespace in {link.readlink()}, and its archive would "
                 f"overwrite it; choose a later backup, or {remedy}"
             )
+
+
+def _spare_bytes(directories: Iterable[str]) -> dict[Path, int]:
+    places = (
+        next(one for one in (path, *path.parents) if one.exists()) for path in map(Path, filter(None, directories))
+    )
+    disks = {place: shutil.disk_usage(place) for place in {one.stat().st_dev: one for one in places}.values()}
+    return {place: disk.free - min(disk.total // 20, MAX_RESERVE_BYTES) for place, disk in disks.items()}
+
+
+def _require_space(directories: Iterable[str], size_bytes: int) -> None:
+    """Raise ResourceFailed unless a database of this size fits into these directories."""
+    spare = _spare_bytes(directories)
+    if (free := max(0, sum(spare.values()))) < (needed := size_bytes * 11 // 10):
+        raise ResourceFailed(
+            f"a second copy of the database needs {format_size(needed)}, but only {format_size(free)} can be used in "
+            f"{', '.join(map(str, spare))}; free some space there"
+        )
+
+
+def _require_free_space_reserve(directories: Iterable[str]) -> None:
+    """Raise ResourceFailed if a disk is nearly full. Restores poll this, as WAL replay needs unpredictable space."""
+    for place, spare in _spare_bytes(directories).items():
+        if spare < 0:
+            raise ResourceFailed(f"the disk of {place} is nearly full, so the copy was given up; free some space there")

@@ -103,7 +103,8 @@ class DirectoryManager:
         found = await self.inspect(settings)
         if found.has_diverged:
             raise CannotComeOnlineHere(
-                f"the database in {settings.data_directory} was promoted by hand, or is an older copy that was started; "
+                f"the database in {settings.data_directory} was promoted by hand, or is an older copy that "
+                "was started; "
                 "it gets a new base backup from the primary"
             )
         if not found.usable:

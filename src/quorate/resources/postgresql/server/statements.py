@@ -159,8 +159,8 @@ def record_archived_timeline_sql(timeline: int) -> str:
 def archiver_status_query(history_file: str) -> str:
     """Return the query for the archiver's state. It returns no row if archiving is off.
 
-    The row has the timeline from `record_archived_timeline_sql`, the success and failure counts, the last failed file, the status
-    files of all history files, and the contents of `history_file`.
+    The row has the timeline from `record_archived_timeline_sql`, the success and failure counts, the last failed file,
+    the status files of all history files, and the contents of `history_file`.
     """
     return f"""SELECT substring(shobj_description('{REPLICATION_ROLE}'::regrole, 'pg_authid')
 FROM 'timeline ([0-9]+)$'),
@@ -257,7 +257,8 @@ ALTER_SYSTEM_OVERRIDES_QUERY: Final = f"""SELECT DISTINCT lower(name) FROM pg_fi
 WHERE sourcefile LIKE '%/postgresql.auto.conf' AND lower(name) IN ({_MANAGED_NAMES})"""  # noqa: S608 - all words are our own
 """The query for cluster-managed settings that were set with ALTER SYSTEM, even if they are not loaded yet."""
 
-IGNORED_TLS_SETTINGS_QUERY: Final = """SELECT DISTINCT lower(name) FROM pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'
+IGNORED_TLS_SETTINGS_QUERY: Final = """SELECT DISTINCT lower(name) FROM pg_file_settings
+    WHERE sourcefile LIKE '%/postgresql.auto.conf'
 AND lower(name) IN ('ssl_cert_file', 'ssl_key_file', 'ssl_ca_file') AND setting <> current_setting(name) ORDER BY 1"""
 """The query for TLS file settings that were set with ALTER SYSTEM, and that the server does not use."""
 
