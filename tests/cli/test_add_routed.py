@@ -51,9 +51,9 @@ def test_values_without_an_effect_are_refused_together_with_missing_ones(line: C
 def test_group_with_copies_takes_only_what_can_be_on_several_nodes(line: CommandLine) -> None:
     line.run("group", "create", "web", "instances=all")
     new = ("resource", "create", "--group", "web", "--type")
-    assert "instances" in line.run(*new, "ip_address", "address", "address=192.0.2.10", status=2)
+    assert "cannot_be_cloned" in line.run(*new, "ip_address", "address", "address=192.0.2.10", status=2)
     cloud = ("cloud", "address=192.0.2.10", "provider=aws-private")
-    assert "instances" in line.run(*new, "cloud_address", *cloud, status=2)
+    assert "cannot_be_cloned" in line.run(*new, "cloud_address", *cloud, status=2)
     line.run(*new, "ip_address", "address", "address=192.0.2.10", "mode=routed")
     line.run(*new, "probe_port", "probe", "port=61000")
-    assert "instances" in line.run("resource", "set", "address", "mode=arp", status=2)
+    assert "cannot_be_cloned" in line.run("resource", "set", "address", "mode=arp", status=2)

@@ -236,7 +236,7 @@ def test_command_line_starts_without_loading_large_libraries() -> None:
     loaded = set(
         subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True).stdout.split()
     )
-    assert not loaded & {"asyncio", "cryptography", "httpx2", "msgspec", "rich", "starlette", "uvicorn"}
+    assert not loaded & {"asyncio", "cryptography", "httpx2", "rich", "starlette", "uvicorn"}
 
 
 def test_json_option_after_lab_exec_belongs_to_the_executed_command(

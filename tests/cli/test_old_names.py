@@ -177,7 +177,8 @@ def test_old_property_names_have_their_effect_and_warn(line: CommandLine) -> Non
     for text in ("backup_directory: /srv/backups", "suspend_timeout_s: 8", "@node2: 1", "working_directory: /srv"):
         assert text in exported
     assert "given twice" in line.run("group", "set", "a", "copies=2", "instances=3", status=2)
-    assert "properties.probe_timeout_ms" in line.run("history", "diff", "--since", "1", "--json")
+    changes = json.loads(line.run("history", "list", "--json"))["changes"]
+    assert "properties.probe_timeout_ms" in line.run("history", "show", changes[1]["id"], "--json")
 
 
 def test_file_with_old_names_applies_with_a_warning_for_each(line: CommandLine, tmp_path: Path) -> None:
@@ -194,5 +195,5 @@ def test_file_with_old_names_applies_with_a_warning_for_each(line: CommandLine, 
 @pytest.mark.parametrize(("old", "new"), old_names.ALERT_KINDS.items())
 def test_receiver_that_filters_by_an_old_code_still_gets_its_alerts(old: str, new: str) -> None:
     assert is_known_code(new)
-    assert passes_filters(AlertReceiver(name="ops", mode="mail", kinds=(old,)), new, "error")
-    assert not passes_filters(AlertReceiver(name="ops", mode="mail", kinds=(old,)), "node_down", "error")
+    assert passes_filters(AlertReceiver(name="ops", mode="mail", target="a@b", kinds=(old,)), new, "error")
+    assert not passes_filters(AlertReceiver(name="ops", mode="mail", target="a@b", kinds=(old,)), "node_down", "error")

@@ -22,4 +22,4 @@ def test_command_without_a_terminal_is_refused_and_names_the_option(tmp_path: Pa
 def test_only_one_module_asks_questions() -> None:
     files = Path(quorate.cli.__file__).parent.rglob("*.py")
     asking = [file.name for file in files if re.search(r"click\.(prompt|confirm)\(", file.read_text())]
-    assert asking == ["questions.py"]
+    assert asking == ["prompts.py"]

@@ -250,7 +250,7 @@ async def test_screen_of_a_node_without_a_majority_shows_the_past(line: CommandL
 def test_no_other_command_loads_textual() -> None:
     """The library takes longer to load than everything else."""
     program = (
-        "import sys; from quorate.cli.main import NOUNS, main; "
+        "import sys; from quorate.cli.main import COMMAND_NAMES as NOUNS, main; "
         "[main.get_command(None, noun) for noun in NOUNS]; print(*sys.modules)"
     )
     loaded = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True).stdout.split()

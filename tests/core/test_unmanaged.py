@@ -15,7 +15,7 @@ from quorate.model.resources.unmanaged import UnmanagedServer, UnmanagedServersS
 def cluster_with(kind: str) -> Cluster:
     made = Cluster()
     made.group()
-    made.resource("r", type=kind, properties={"domain": "mail"})
+    made.resource("r", type=kind, stored_properties={"domain": "mail"})
     made.assigned(1)
     return made
 

@@ -119,7 +119,7 @@ from quorate.resources.server_ports import PortChecker
 from quorate.sdk.memory import MemorySandbox, World
 def faults_after(script):
     subprocess.run(("sh", "-ec", script), check=True)
-    return [bool(asyncio.run(one.fault(MemorySandbox(World(), [], print)))) for one in ports]
+    return [bool(asyncio.run(one.listen_error(MemorySandbox(World(), [], print)))) for one in ports]
 ports = [PortChecker((address,), 5432) for address in ("192.0.2.2", "2001:db8::2")]
 assert not any(faults_after('''ip link add v0 type veth peer name v1; for x in lo v0 v1; do ip link set $x up; done
 ip address add 192.0.2.1/24 dev v0; ip address add 2001:db8::1/64 dev v0 nodad'''))

@@ -281,7 +281,7 @@ async def test_replica_without_progress_says_why_and_the_primary_knows_its_lag(
     await replicas.start(2)
     await second.stand_by(at(1))
     await until(lambda: first.details().lags == {"n2": Lag()}, first, second)
-    for limit in ("CONNECT_STALL_S", "REPLAY_STALL_S"):
+    for limit in ("CONNECT_STALL_TIMEOUT_S", "REPLAY_STALL_TIMEOUT_S"):
         monkeypatch.setattr(lag, limit, 0.3)
     await ask(2, "SELECT pg_wal_replay_pause()")
     await ask(1, "CREATE TABLE large AS SELECT generate_series(1, 50000)")

@@ -60,4 +60,4 @@ async def test_start_that_waits_for_the_same_thing_never_repeats_a_report(monkey
 
 def test_built_in_types_report_progress_only_through_long_steps() -> None:
     files = Path(resources.__file__).parent.rglob("*.py")
-    assert [file.name for file in files if ".report_progress" in file.read_text()] == ["long_steps.py"]
+    assert [file.name for file in files if ".report_progress" in file.read_text()] == ["progress.py"]

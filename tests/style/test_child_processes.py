@@ -39,7 +39,7 @@ def inheriting(source: str) -> Iterator[int]:
     for node in ast.walk(ast.parse(source)):
         called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""
         if isinstance(node, ast.Call) and (
-            called == "callers_environment"
+            called == "full_environment"
             or (STARTS.fullmatch(called) and all(one.arg != "env" for one in node.keywords))
         ):
             yield node.lineno

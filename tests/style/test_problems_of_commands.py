@@ -18,8 +18,8 @@ CLICK_ERRORS = {
 NOTES = {
     "main.py:main": "the help text of a command without arguments",
     "session.py:print_problem": "the problems of the catalogue",
-    "questions.py:ask": "the end of the line with a question that got no answer",
-    "lease_question.py:prompt_for_lease": "the choices of the question after it",
+    "prompts.py:prompt": "the end of the line with a question that got no answer",
+    "lease_prompt.py:prompt_for_lease": "the choices of the question after it",
     "terminal.py:echo_progress": "how far a long command is",
     "commands/cluster/create_cluster.py:report": "how far the creation of a cluster is",
     "commands/cluster/cluster.py:upgrade": "which step of the upgrade begins",
@@ -29,7 +29,7 @@ NOTES = {
     "database_jobs.py:run_job": "how far a backup or a restore is",
     "database_jobs.py:confirm_adoption": "what the question after it is about",
     "commands/databases/postgresql.py:restore": "how to use the restored data later",
-    "other_machines.py:echo_step": "what a long command does at the moment",
+    "remote_hosts.py:echo_step": "what a long command does at the moment",
     "commands/nodes/this_machine.py:enrol": "what the command waits for",
 }
 """The functions that print to standard error, and what they print there."""

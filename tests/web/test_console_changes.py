@@ -436,7 +436,7 @@ async def test_receiver_of_alerts_is_changed_and_an_empty_secret_keeps_the_store
     assert "quorate alert set chat --severity error --secret-file token=FILE" in await change(token="t2", url="")
     assert stored() == {"url": "https://x.example/7", "token": "t2"}
     assert "quorate alert set chat --mode mail --target a@example.org<" in await change(
-        way="mail", target="a@example.org"
+        mode="mail", target="a@example.org"
     )
     assert stored() == {}, "a mail needs no secret of a webhook"
 

@@ -9,7 +9,7 @@ COORDINATOR = "coordinator"
 MEMBER = "member/"
 JOIN_REQUEST = "join/"
 SPEC = "spec/"
-SPEC_WRITE_GUARD = "last-specified"
+LAST_SPEC_WRITE = "last-specified"
 """An empty record that every configuration change rewrites, for compare-and-swap on its revision."""
 SPEC_NODE = "spec/node/"
 SPEC_GROUP = "spec/group/"
@@ -128,7 +128,7 @@ CACHED_PREFIXES = (
     MEMBER,
     JOIN_REQUEST,
     SPEC,
-    SPEC_WRITE_GUARD,
+    LAST_SPEC_WRITE,
     "intent/",
     ASSIGNMENT,
     ASSIGNMENT_WRITE_GUARD,

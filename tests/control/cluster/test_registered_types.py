@@ -182,7 +182,7 @@ async def test_type_is_refused_in_a_full_cluster(cluster: NodeInMemory) -> None:
 
 async def test_new_version_is_refused_if_a_resource_cannot_use_it(cluster: NodeInMemory) -> None:
     await put_type(cluster)
-    await put_resource(cluster, properties={"port": 80})
+    await put_resource(cluster, stored_properties={"port": 80})
     needs_fencing = CODE.replace('name="own"', 'name="own", handle_kinds=("unknown",)')
     first, second = await problems_of(cluster, run(cluster, register(needs_fencing)))
     assert (first.code, second.code) == ("type_does_not_fit", "type_does_not_fit")

@@ -52,7 +52,7 @@ async def test_events_describe_a_failover_in_sentences_with_reasons(world: NodeI
     await world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
     await world.put((keys.COORDINATOR, CoordinatorRecord(node=2, epoch=2)))
     reasons = (Reason(code="owner_lost", node=1, detail="lease_over"), Reason(code="fewest_groups", node=2, detail="0"))
-    await world.assign("web", 2, number=2, cause="node_lost", reasons=reasons, former=1)
+    await world.assign("web", 2, number=2, cause="node_lost", reasons=reasons, previous_owner=1)
     await world.report_states("web", {"site": "online"})
     assert newest_events(world, 5) == [
         ("node_down", "node1 is down: it was unreachable until its lease expired"),

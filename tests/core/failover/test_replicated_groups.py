@@ -515,7 +515,7 @@ def test_planned_move_waits_until_the_replica_has_caught_up() -> None:
 def test_move_that_fails_goes_back_by_default(state: ResourceState, has_new_setting: bool) -> None:
     cluster = running()
     if has_new_setting:  # so the resource is on probation, and its failure causes no failover
-        cluster.change(properties={"ssl": "on"})
+        cluster.change(stored_properties={"ssl": "on"})
     cluster.failing["r", 3] = state
     cluster.move(3)
     made = cluster.view.assignments["g"].record
@@ -896,7 +896,7 @@ def test_tried_change_of_a_running_database_does_not_forbid_its_failover(is_trie
     cluster = ReplicatedCluster()
     cluster.change(tries_values=is_tried)
     cluster.run()
-    cluster.change(properties={"access": "new"})
+    cluster.change(stored_properties={"access": "new"})
     cluster.run()
     assert is_on_probation(cluster.view, cluster.view.resources["r"].record) != is_tried
 

@@ -26,7 +26,7 @@ class Anycast:
         self.stage.nodes("3")
         self.stage.new_check("gateway")
         self.stage.group("dns", f"instances=all needs_checks=gateway with {order}")
-        self.change("address", type=kind, properties={"address": "192.0.2.53"})
+        self.change("address", type=kind, stored_properties={"address": "192.0.2.53"})
         self.change("server", health_check=f"http://{asks}/")
         for node in (1, 2, 3):
             self.server(node, passes=True)

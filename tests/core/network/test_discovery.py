@@ -150,7 +150,7 @@ def test_new_network_gets_the_next_name_that_is_free() -> None:
 def test_addresses_that_do_not_belong_to_a_network_of_nodes_are_not_reported() -> None:
     made = cluster()
     made.group("g")
-    made.resource("ip", "g", properties={"address": "10.77.9.100", "prefix_length": 24})
+    made.resource("ip", "g", stored_properties={"address": "10.77.9.100", "prefix_length": 24})
     cards = [
         AdapterStatus(name="eth1", addresses=("10.77.9.1/24", "10.77.9.100/24", "fe80::1/64", "fd00:9::7/128")),
         AdapterStatus(name="eth0", addresses=("10.77.1.1/24",)),

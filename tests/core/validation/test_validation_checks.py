@@ -71,7 +71,7 @@ def test_status_of_the_whole_and_of_each_machine_says_what_was_found() -> None:
     assert (good.status, good.successful) == (completed | not_applicable, True)
     bad = report({"n1": {"clock_synchronised": False}, "n2": {"problems": (warning("validation_two_machines"),)}})
     assert (bad.status, bad.successful) == (completed | not_applicable | warnings, True)
-    bad = report({"n3": {"addresses": (replace(address(NETWORKS[0], 3), used_by="02:00"),)}}, silent={"n4": "off"})
+    bad = report({"n3": {"addresses": (replace(address(NETWORKS[0], 3), used_by="02:00"),)}}, unreachable={"n4": "off"})
     assert (bad.status, bad.successful) == (completed | not_applicable | failures, False)
     assert [machine.status & failures for machine in bad.machines] == [0, 0, failures, 0]
     assert [bool(machine.status) for machine in bad.machines] == [True, True, True, False]
@@ -229,7 +229,7 @@ def test_new_machine_is_judged_together_with_the_nodes_of_the_cluster_that_it_wa
     assert (found(good), good.successful) == (set(), True)
     assert "would accept n3" in good.checks[0].found
     assert "3 votes and survives the loss of 1 of them at once (now: 0)" in good.checks[-2].found
-    refused = {**cluster, "joining": {"n3": (error("too_many_nodes", most=64),)}}
+    refused = {**cluster, "joining": {"n3": (error("too_many_nodes", maximum=64),)}}
     blocked: dict[tuple[str, str, str], dict[str, object]] = {
         ("n1", "n3", network): {"blocked_ports": ("7401/udp",)} for network in NETWORKS
     }

@@ -52,7 +52,7 @@ async def _on_hold(world: NodeInMemory) -> None:
     site = next(one for one in world.view.resources_of[world.group_id("web")].values() if one.name == "site")
     await world.put((keys.SPEC_RESOURCE + site.id, replace(site, possible_owners=(2,))))
     await _down(world, 2)
-    await world.assign("web", 1, 2, phase="hold", former=2, cause="node_lost")
+    await world.assign("web", 1, 2, phase="hold", previous_owner=2, cause="node_lost")
     await world.report_states("web", {one.name: "offline" for one in world.view.resources_of[site.group].values()})
 
 

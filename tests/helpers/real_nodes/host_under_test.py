@@ -47,11 +47,11 @@ _TIMER = 1_000_000
 _SENTINEL = """
 import signal, sys
 from pathlib import Path
-from quorate.node.sentinel.processes import Children
+from quorate.node.sentinel.processes import ChildProcessTable
 from quorate.node.sentinel.privileges import PrivilegeDropper
 from quorate.node.config.paths import FilePaths
 paths = FilePaths(Path(sys.argv[1]))
-children = Children(paths.log, lambda _: None, lambda *_: None, lambda _: True, PrivilegeDropper(paths))
+children = ChildProcessTable(paths.log, lambda _: None, lambda *_: None, lambda _: True, PrivilegeDropper(paths))
 children.keep_running("host-shared", tuple(sys.argv[2:]), 0.0)
 signal.pause()
 """

@@ -19,7 +19,7 @@ from simulator.machine import Machine, ProcessName
 from simulator.options import Options
 
 RECONNECT_S = 0.02
-"""How long the service waits before it connects to its host again, as in `node.daemon.host_connection.RETRY_S`."""
+"""How long the service waits before it connects to its host again, as in `node.daemon.host_connection.RECONNECT_INTERVAL_S`."""
 RESTART_S = 0.25
 """The time that a new resource host needs to start, in seconds."""
 

@@ -25,14 +25,14 @@ LIKE_SYSTEMD = ("unshare", "--mount", "--propagation", "shared")
 RUN_ONCE = """
 import sys
 from pathlib import Path
-from quorate.node.sentinel.processes import Children
+from quorate.node.sentinel.processes import ChildProcessTable
 from quorate.node.sentinel.privileges import PrivilegeDropper
 from quorate.node.config.paths import FilePaths
 paths = FilePaths(Path(sys.argv[1]))
 for folder in (paths.hosts, paths.console, paths.pki, paths.store, paths.run / "temporary-member"):
     folder.mkdir(parents=True)
 (paths.pki / "node-ca.pem").write_text("authority")
-children = Children(paths.log, lambda _: None, lambda *_: None, lambda _: True, PrivilegeDropper(paths))
+children = ChildProcessTable(paths.log, lambda _: None, lambda *_: None, lambda _: True, PrivilegeDropper(paths))
 children.keep_running(sys.argv[2], tuple(sys.argv[3:]), 0.0, essential=True)
 children.reap(sys.argv[2], 0.0)
 """

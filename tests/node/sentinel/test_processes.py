@@ -212,8 +212,8 @@ def test_child_processes_die_if_their_parent_is_killed(tmp_path: Path) -> None:
     program = f"""
 import signal
 from pathlib import Path
-from quorate.node.sentinel.processes import Children
-children = Children(Path({str(tmp_path)!r}), lambda child: None, lambda child, status: None)
+from quorate.node.sentinel.processes import ChildProcessTable
+children = ChildProcessTable(Path({str(tmp_path)!r}), lambda child: None, lambda child, status: None)
 for name in ("a", "b"):
     children.keep_running(name, {SLEEPS!r}, 0.0)
 print(*children.running().values(), flush=True)

@@ -40,7 +40,7 @@ class Node:
         (self.data / "global/pg_control").write_bytes((7).to_bytes(8, sys.byteorder))
         self.cluster.put(keys.SPEC_CLUSTER, ClusterSpec(id="test", name="test"))
         self.cluster.group()
-        self.cluster.resource("db", type="postgresql", properties={"data_directory": str(self.data), "user": OWN_USER})
+        self.cluster.resource("db", type="postgresql", stored_properties={"data_directory": str(self.data), "user": OWN_USER})
         self.cluster.put(f"{keys.REPLICATION}db", ReplicationRecord(data="7#2"))
         self.context = GivenContext(self.cluster.view, root=directory)
         self.task = UnmanagedServerTask(self.context, sentinel)
@@ -125,7 +125,7 @@ async def test_another_user_cannot_imitate_the_server(node: Node) -> None:
 async def test_redis_of_root_is_stopped_although_the_resource_has_another_user(node: Node) -> None:
     (node.data / REDIS_DATASET_ID_FILE).parent.mkdir()
     (node.data / REDIS_DATASET_ID_FILE).write_text("7")
-    node.cluster.resource("db", type="redis", properties={"data_directory": str(node.data), "user": "nobody"})
+    node.cluster.resource("db", type="redis", stored_properties={"data_directory": str(node.data), "user": "nobody"})
     with lookalike("redis-server", node.data) as server:
         await node.search(0, 0, STOP_GRACE_PERIOD_S)
         assert not lives(server.pid)
@@ -155,7 +155,7 @@ async def test_user_database_that_hangs_is_shown_and_delays_no_machine(
 ) -> None:
     answers, user = threading.Event(), pwd.getpwnam(OWN_USER)
     monkeypatch.setattr(pwd, "getpwnam", lambda _: answers.wait(60) and user)
-    node.cluster.resource("vm", type="virtual_machine", properties={"domain": "mail"})
+    node.cluster.resource("vm", type="virtual_machine", stored_properties={"domain": "mail"})
     node.task = UnmanagedServerTask(node.context, node.sentinel, search_timeout_s=0.2)
     async with asyncio.timeout(30):
         while not node.task.report.guarded:
@@ -168,7 +168,7 @@ async def test_user_database_that_hangs_is_shown_and_delays_no_machine(
 
 
 async def test_node_withdraws_its_confirmation_if_it_cannot_search(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    node.cluster.resource("vm", type="virtual_machine", properties={"domain": "mail"})
+    node.cluster.resource("vm", type="virtual_machine", stored_properties={"domain": "mail"})
     node.task = UnmanagedServerTask(node.context, node.sentinel, search_timeout_s=0.2)
     async with asyncio.timeout(30):
         while await node.search(0):  # noqa: ASYNC110

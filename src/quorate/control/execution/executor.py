@@ -128,10 +128,10 @@ def with_spec_order_guard(view: ClusterView, change: Transaction[A]) -> Transact
     Rules such as "no two databases share a directory" depend on objects that the transaction does not write.
     """
     written = {write.key for write in change.writes}
-    if keys.SPEC_WRITE_GUARD in written or not any(key.startswith(keys.SPEC) for key in written):
+    if keys.LAST_SPEC_WRITE in written or not any(key.startswith(keys.SPEC) for key in written):
         return change
-    guards = (*change.guards, unchanged_guard(keys.SPEC_WRITE_GUARD, view.last_specified))
-    return replace(change, guards=guards, writes=(Put(keys.SPEC_WRITE_GUARD, b"{}"), *change.writes))
+    guards = (*change.guards, unchanged_guard(keys.LAST_SPEC_WRITE, view.last_specified))
+    return replace(change, guards=guards, writes=(Put(keys.LAST_SPEC_WRITE, b"{}"), *change.writes))
 
 
 def new_change_context(

@@ -372,7 +372,7 @@ class ClusterView:
 
     def _store_singleton(self, record: _Record) -> None:
         match record.key:
-            case keys.SPEC_WRITE_GUARD:
+            case keys.LAST_SPEC_WRITE:
                 self.last_specified = record.raw()
             case keys.ASSIGNMENT_WRITE_GUARD:
                 self.last_assigned = record.raw()

@@ -109,12 +109,12 @@ def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, fo
 
 
 def _apply_form(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
-    way = next((one for one, _ in _MODES if one == form.get("mode")), current.mode)
+    mode = next((one for one, _ in _MODES if one == form.get("mode")), current.mode)
     return replace(
         current,
-        mode=way,
+        mode=mode,
         severity=next((one for one, _ in _SEVERITIES if one == form.get("severity")), current.severity),
-        secrets={name: form[name] for name, _ in _SECRETS[way] if form.get(name)},
+        secrets={name: form[name] for name, _ in _SECRETS[mode] if form.get(name)},
         **{name: form.get(name, getattr(current, name)).strip() for name in ("target", "server", "user")},
     )
 
@@ -130,14 +130,14 @@ def _options(wanted: NewAlertReceiver, current: NewAlertReceiver) -> Iterator[st
 
 def _fields(wanted: NewAlertReceiver, stored: Collection[str] = ()) -> tuple[FormField, ...]:
     """`stored` holds the names of the secrets that are already set."""
-    way, server_hint = wanted.mode, "HOST:PORT; empty: that of the node that sends the alert"
+    mode, server_hint = wanted.mode, "HOST:PORT; empty: that of the node that sends the alert"
     users = {"mail": "User at the mail server", "command": "User who runs the program"}
     return (
-        FormField("mode", "Gets messages by", way, _MODES),
-        FormField("target", _TARGETS[way], wanted.target),
+        FormField("mode", "Gets messages by", mode, _MODES),
+        FormField("target", _TARGETS[mode], wanted.target),
         FormField("severity", "Is told about", wanted.severity, _SEVERITIES),
-        *((FormField("server", "Mail server", wanted.server, hint=server_hint),) if way == "mail" else ()),
-        *((FormField("user", users[way], wanted.user),) if way in users else ()),
+        *((FormField("server", "Mail server", wanted.server, hint=server_hint),) if mode == "mail" else ()),
+        *((FormField("user", users[mode], wanted.user),) if mode in users else ()),
         *(
             FormField(
                 name,
@@ -146,6 +146,6 @@ def _fields(wanted: NewAlertReceiver, stored: Collection[str] = ()) -> tuple[For
                 hint=STORED_SECRET_HINT if name in stored else "",
                 is_secret=True,
             )
-            for name, words in _SECRETS[way]
+            for name, words in _SECRETS[mode]
         ),
     )

@@ -26,7 +26,7 @@ _SECTIONS: Final = {
     "Restarts": "restart_|retry_|critical|embedded_",
     "Start and stop": "pending_|deadlock_|stop_|already_|separate_m|.*start(?!$)|.*_wait_|group_dep|.*stagger|drain_",
     "Placement": "preferred_|priority|.*affinity|spread_|separation_|reads_|sticky|demand|locked_|minimum_|capacity"
-    "|copies|needs_",
+    "|instances|needs_",
     "Failover and failback": ".*failback|failover_|required_proof|suspend_",
     "Replicas": ".*standbys|acceptable_|asynchronous_|never_primary",
     "Heartbeats": "profile|lease_|same_|cross_|route_",

@@ -300,7 +300,7 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
         if one.name == f"{group.name}-address" and one.properties.get("needs_instance_of") == [group.name]
     ]
     places = [place for one in (group, *fronts) for place in _data_locations(session, one)]
-    kept = (warning("data_kept", group=group.name, lazy_subcommands="; ".join(places)),) if places else ()
+    kept = (warning("data_kept", group=group.name, places="; ".join(places)),) if places else ()
     if not (yes or session.preview):
         removed = " and ".join(one.name for one in (group, *fronts))
         if prompt(f"To stop and delete {removed}, type {group.name}", "--yes") != group.name:
