@@ -36,20 +36,20 @@ from quorate.output.render import plain_lines
 DIRECTORY: Final = Path(__file__).parent
 RESULTS: Final = DIRECTORY / "results"
 CLEARING_S: Final = 60.0
-"""How long a benchmark may take to remove its lab after its time limit, in seconds."""
+"""How long a benchmark may take to remove its lab after its timeout, in seconds."""
 LINES_SHOWN: Final = 10
 """How many of its last lines are shown if a benchmark fails."""
 BUSY: Final = 0.25
-"""From this load for each processor on, figures are not reliable."""
+"""From this load per CPU on, figures are not reliable."""
 DISTURBED_PERCENT: Final = 5.0
-"""The figures of a benchmark are not kept if the host has stolen more of its processor time."""
+"""The figures of a benchmark are not kept if the host has stolen more of its CPU time."""
 CPU_TIMES: Final = Path("/proc/stat")
 BOTH: Final = ("default", "fast")
 
 
 @dataclass(frozen=True, slots=True)
 class Benchmark:
-    """A program of this folder, with its time limit, the profiles to measure, and the options of its short version."""
+    """A program in this directory, with its timeout, the profiles to measure, and the options of its short version."""
 
     name: str
     limit_min: float = 10.0
@@ -196,7 +196,7 @@ def kept_commands(kept: Iterable[Run], machine: str, counts: Callable[[str], boo
 
 
 def stolen_percent(before: str, after: str) -> float:
-    """Return the stolen part of the processor time that was wanted between two contents of /proc/stat (man 5 proc)."""
+    """Return the stolen part of the CPU time that was wanted between two contents of /proc/stat (man 5 proc)."""
     ticks = (int(last) - int(first) for first, last in zip(before.split()[1:9], after.split()[1:9], strict=True))
     user, nice, system, _, _, interrupts, soft_interrupts, stolen = ticks
     return round(100 * stolen / max(1, user + nice + system + interrupts + soft_interrupts + stolen), 1)
@@ -277,7 +277,7 @@ def end(benchmark: subprocess.Popen[bytes]) -> None:
 
 
 def this_machine() -> str:
-    """Return the number of processors and the kernel of this machine."""
+    """Return the number of CPUs and the kernel of this machine."""
     return f"{os.cpu_count()} processors, {platform.system()} {platform.release()}"
 
 

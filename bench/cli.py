@@ -1,6 +1,6 @@
 """Measure the computing time of commands, compared with the start of Python itself.
 
-It starts a cluster in memory, whose API answers on a Unix socket. It prints one line per command, with its target.
+It starts a cluster in memory, whose API listens on a Unix socket. It prints one line per command, with its target.
 """
 
 from __future__ import annotations

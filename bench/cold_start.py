@@ -5,10 +5,10 @@
 Formation: from the first command on three machines without a cluster until all of them can run groups, and until all of
 them vote.
 
-Join: from the start of a node that already has its identity until the database says that it is up. Two other nodes are
+Join: from the start of a node that already has its identity until the store says that it is up. Two other nodes are
 idle.
 
-Cold start: all three nodes get power at once. Measured until the group answers, without the web server's own start.
+Cold start: all three nodes power on together. Measured until the group responds, without the web server's own start.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def formation(profile: str) -> tuple[Scenario, float, float]:
     scenario.bring_up()
     scenario.allow_repeated_failures()
     entries = failover_phases.read_logs(scenario.lab.directory, began_s)
-    # The logs tell the times. Commands that ask again and again would take the processor time that the nodes need.
+    # The logs have the times. Commands that poll would take the CPU time that the nodes need.
     up_s = max(entry.at_s for entry in entries if entry.fields.get("branch") in {"first forming", "admit"})
     voting_s = max(entry.at_s for entry in entries if str(entry.fields.get("detail", "")).endswith("and votes"))
     return scenario, up_s - began_s, voting_s - began_s
@@ -71,7 +71,7 @@ def _state(scenario: Scenario, name: str) -> str:
 
 
 def cold(scenario: Scenario, runs: int, start_s: float) -> list[float]:
-    """Return the seconds from power to the first answer of the group."""
+    """Return the seconds from power-on to the first response of the group."""
     found = []
     for _ in range(runs):
         for machine in scenario.lab.plan.node_machines:

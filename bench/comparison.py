@@ -15,7 +15,7 @@ from quorate.model.base import Value, decode, encode
 from quorate.output.page import Page, Section, Table
 
 SMALL: Final = 0.05
-"""A figure that is worse by less than this part of its target does not count as worse. A processor time of 0.1 % can
+"""A figure that is worse by less than this part of its target does not count as worse. A CPU time of 0.1 % can
 double by chance."""
 
 
@@ -27,7 +27,7 @@ class Run(Value, frozen=True, kw_only=True):
     machine: str
     figures: dict[str, dict[str, float]]
     stolen_percent: dict[str, float] = {}
-    """For each command: how much of the processor time that it wanted went to other guests of the host."""
+    """For each command: how much of the CPU time that it wanted went to other guests of the host."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,6 @@
 """Measure the web console with 64 nodes and 1,000 groups.
 
-It starts a cluster in memory, whose API answers the console, the console in a process of its own, and readers that keep
+It starts a cluster in memory, whose API serves the console, the console in a process of its own, and readers that keep
 the overview open. It prints one line per figure, with its target.
 """
 
@@ -38,7 +38,7 @@ TIMEOUT_S = 60.0
 
 
 def cpu_s(pid: int) -> float:
-    """Return the processor time of a process in seconds."""
+    """Return the CPU time of a process in seconds."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
@@ -100,7 +100,7 @@ async def measure(directory: Path) -> list[tuple[str, float, float, str]]:
     """Return each figure: what it is, its value, its target and its unit."""
     async with faces_world(directory, NODES) as world:
         await fill(world)
-        gc.freeze()  # as the service does
+        gc.freeze()  # as the daemon does
         server = ApiServer()
         console_socket = ConsoleSocket(directory / "console.sock", os.geteuid())
         assert not await server.start(world, None, (), None, console_socket)

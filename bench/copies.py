@@ -1,4 +1,4 @@
-"""Measure groups with copies: decisions about 640 copies, and the move of an address in front of HAProxy.
+"""Measure cloned groups: decisions about 640 instances, and the move of an address in front of HAProxy.
 
     sudo .venv/bin/python bench/copies.py [--runs 10]
 

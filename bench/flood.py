@@ -4,7 +4,7 @@
 
 The owner of a web server loses power, and a client measures the outage. The other groups only make the requests costly.
 Two viewers flood both surviving nodes over TLS. The requests of one mostly wait for workers. So the other asks only
-for what the service computes itself. Runs with and without the flood take turns.
+for what the daemon computes itself. Runs with and without the flood take turns.
 """
 
 from __future__ import annotations

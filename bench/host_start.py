@@ -39,7 +39,7 @@ CLONE_NEWNET = 0x4000_0000
 
 
 class Service:
-    """The service's end of the connection to one host."""
+    """The daemon's end of the connection to one host."""
 
     def __init__(self, path: Path) -> None:
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)

@@ -1,4 +1,4 @@
-"""Measure the memory and processor time of idle nodes, without groups and with many groups that are online.
+"""Measure the memory and CPU time of idle nodes, without groups and with many groups that are online.
 
     sudo .venv/bin/python bench/idle.py [--profile default|fast] [--seconds 20] [--groups 500]
 
@@ -30,7 +30,7 @@ NODES = {"node1": "coordinator", "node2": "owner of a group", "node3": "idle"}
 CPU_PERCENT = {"default": 4, "fast": 10}
 CALMING_S = sized(10.0, 1.0)
 GROUPS_PERCENT = 5
-"""How much more processor time a node may use if the cluster has many groups."""
+"""How much more CPU time a node may use if the cluster has many groups."""
 
 
 def resident_mb(pid: int) -> float:
@@ -69,7 +69,7 @@ def is_helper(pid: int) -> bool:
 
 
 def cpu_percent(pids: list[int], seconds: float) -> float:
-    """Return how much processor time these processes use, in % of one core."""
+    """Return how much CPU time these processes use, in % of one core."""
     return cpu_percents({"all": pids}, seconds)["all"]
 
 

@@ -45,7 +45,7 @@ vrrp_instance web {{
     }}
 }}
 """
-"""With equal priorities, two nodes can take the address at once. Then clients wait five seconds more."""
+"""With equal priorities, two nodes can take the address concurrently. Then clients wait five seconds more."""
 STOP: Final = read_script(__file__, "stop-keepalived")
 
 

@@ -2,8 +2,8 @@
 
     .venv/bin/python bench/many_nodes.py [--profile fast|default] [--nodes 64]
 
-A change is complete when the database and the replica of every living node have it. The cost is the real time that the
-coordinator's sentinel and service use per heartbeat interval on this machine, while nothing changes.
+A change is complete when the store and the cache of every living node have it. The cost is the real time that the
+coordinator's sentinel and daemon use per heartbeat interval on this machine, while nothing changes.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ def until(world: World, holds: Callable[[], bool], timeout_s: float = 60.0) -> f
 
 
 class Meter:
-    """Measure the real time that the sentinel and the service of one node use."""
+    """Measure the real time that the sentinel and the daemon of one node use."""
 
     def __init__(self, node: SimNode) -> None:
         self.spent_s = 0.0

@@ -1,4 +1,4 @@
-"""Measure `GET /metrics` with 64 nodes and 1,000 groups: the time of an answer, and the processor time that it costs.
+"""Measure `GET /metrics` with 64 nodes and 1,000 groups: the response time, and the CPU time that it costs.
 
 Prometheus asks each node every 15 s. Another process asks here, so that its own work does not count.
 """
@@ -31,7 +31,7 @@ ANSWER_MS, PERCENT = 200, 1.0
 
 
 def ask(directory: Path, port: str) -> None:
-    """Ask for the metrics several times. Print the size of an answer, and its median time in seconds."""
+    """Request the metrics several times. Print the size of a response, and its median time in seconds."""
     context = ssl.create_default_context(cafile=str(directory / "node-ca.pem"))
     context.check_hostname = False
     context.load_cert_chain(directory / "client.pem", directory / "client.key")
@@ -44,11 +44,11 @@ def ask(directory: Path, port: str) -> None:
             size = len(text)
             assert text.count("\nquorate_cluster_group_available{") == GROUPS
             time.sleep(0.1)
-    print(size, sorted(times[1:])[ANSWERS // 2])  # the first answer loads the code
+    print(size, sorted(times[1:])[ANSWERS // 2])  # the first response loads the code
 
 
 async def measure(directory: Path) -> tuple[int, float, float]:
-    """Return the size of an answer, its median time, and the mean processor time of the service, in seconds."""
+    """Return the size of a response, its median time, and the mean CPU time of the daemon, in seconds."""
     async with faces_world(directory, NODES) as world:
         await fill(world)
         world.path_states = tuple(
@@ -59,7 +59,7 @@ async def measure(directory: Path) -> tuple[int, float, float]:
         await issue_client_certificate(world, directory / "prometheus", "prometheus", "viewer")
         server = ApiServer()
         assert not await server.start(world, None, [("127.0.0.1", 0)], TlsPaths.in_directory(FilePaths(directory).pki))
-        gc.freeze()  # as the service does
+        gc.freeze()  # as the daemon does
         began_s = time.process_time()
         words = (sys.executable, __file__, str(directory / "prometheus"), str(server.ports[0]))
         client = await asyncio.create_subprocess_exec(*words, stdout=subprocess.PIPE)

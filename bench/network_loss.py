@@ -1,4 +1,4 @@
-"""Measure how long the database accepts no write after one of two cluster networks was cut for all nodes.
+"""Measure how long the store accepts no write after one of two cluster networks was cut for all nodes.
 
     sudo .venv/bin/python bench/network_loss.py [--profile fast|default] [--runs 5]
 

@@ -51,7 +51,7 @@ def run(lab: Lab, machine: str, *words: str, timeout_s: float = TIMEOUT_S) -> st
 
 
 def start(lab: Lab, machine: str, *words: str) -> None:
-    """Start a program on a machine. Its output goes to the file `output` in the folder of the machine."""
+    """Start a program on a machine. Its output goes to the file `output` in the machine's directory."""
     backends.start(lab.backend, lab.machine(machine), words, lab.directory / machine / "output")
 
 
@@ -61,7 +61,7 @@ def pause_at_random(interval_s: float) -> None:
 
 
 def outage_ms(scenario: Scenario, act: Callable[[], object]) -> float:
-    """Call `act` while the prober runs. Return the longest time without an answer of the web server."""
+    """Call `act` while the prober runs. Return the longest time without a response from the web server."""
 
     def answers_again() -> bool:
         probes = outages.read_probes(scenario.record_path)
@@ -78,7 +78,7 @@ def outage_ms(scenario: Scenario, act: Callable[[], object]) -> float:
 
 
 def first_answer_ms(scenario: Scenario, silence_s: float) -> float:
-    """Silence all networks for this time. Return the time from their return until the web server answers."""
+    """Take all networks down for this time. Return the time from their return until the web server responds."""
 
     def answers() -> list[float]:
         return [

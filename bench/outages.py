@@ -1,8 +1,8 @@
-"""Measure on real nodes how long clients get no answer after each kind of fault. Prints one line per figure.
+"""Measure on real nodes how long clients get no response after each kind of fault. Prints one line per figure.
 
     sudo .venv/bin/python bench/outages.py [--profile fast|default] [--runs 5] [--only power,leader,cut,move,crash,...]
 
-For most figures the start of the web server is subtracted: the median time from its start to its first answer, measured
+For most figures the web server's start is subtracted: the median time from its start to its first response, measured
 in the same run. Each line has the median, the worst case and the target.
 """
 
@@ -50,7 +50,7 @@ class Bench:
         self.start_ms = server_start_ms()
 
     def leader(self) -> str:
-        """Return the name of the node whose member leads the database."""
+        """Return the name of the node whose member is the etcd leader."""
         lab = self.scenario.lab
         for machine in lab.plan.node_machines:
             if lab.backend.is_on(machine):
@@ -97,7 +97,7 @@ class Bench:
     # ---------------------------------------------------------------- measurements
 
     def power(self, *, leader: bool) -> list[float]:
-        """Switch off the owner of the group, which leads the database or does not."""
+        """Power off the owner of the group, which is the etcd leader or is not."""
         lab, found = self.scenario.lab, list[float]()
         while len(found) < self.runs:
             leading = self.leader()
@@ -154,12 +154,12 @@ class Bench:
         return found
 
     def kill_service(self) -> list[float]:
-        """Kill only the service of the owner (SIGKILL)."""
+        """Kill only the daemon of the owner (SIGKILL)."""
         found = []
         for _ in range(min(self.runs, 5)):
             owner = self.scenario.owner().name
             found.append(self.probe(lambda o=owner: self.scenario.lab.kill(o, ["daemon"]), settle_s=2.5, online=False))  # type: ignore[misc]
-            time.sleep(BACKOFF_RESET_AFTER_S)  # a service that is killed often is restarted later each time
+            time.sleep(BACKOFF_RESET_AFTER_S)  # a daemon that is killed often is restarted later each time
         return found
 
     def one_network(self) -> list[float]:

@@ -7,9 +7,9 @@ schedules by session (`sched_autogroup_enabled`), a session counts as much as a 
 themselves after their time, even if this benchmark is killed.
 
 In the middle of the load the owner of the group loses power. With three nodes another node takes over. A single node
-gets power back at once and forms the cluster again.
+gets power back immediately and forms the cluster again.
 
-A stop is needless if a node that has power loses its lease, or if its service is killed because it seems to hang. The
+A stop is needless if a node that has power loses its lease, or if its daemon is killed because it seems to hang. The
 target is 0. The shortest remaining time of any lease before the loss of power shows how close the cluster came to that.
 """
 

@@ -9,8 +9,8 @@ Each figure has the name and the definition that it has in `cold_start.py`, `idl
 Corosync has two networks and a token time of 1 s. Pacemaker checks the web server every second, and fences a lost node.
 A new cluster waits 20 s for a DC (`dc-deadtime`). These things are easier for Pacemaker than for Quorate:
 
-- The fence agent reports success at once.
-- Pacemaker answers a change before the change is on a disk.
+- The fence agent reports success immediately.
+- Pacemaker acknowledges a change before the change is on a disk.
 - Each of the many groups is one Dummy resource, which starts no program and is not monitored.
 
 With `--silences`, Corosync has its default settings, and the figures are those of `silences.py`.
@@ -61,7 +61,7 @@ system {{
 nodelist {{
 {nodes}}}
 """
-"""The settings of Corosync. It must stay in the control group of its machine, so it gets no real-time priority."""
+"""The settings of Corosync. It must stay in the cgroup of its machine, so it gets no real-time priority."""
 
 SHORT_TOKEN: Final = "token: 1000\n    token_coefficient: 0"
 
@@ -148,7 +148,7 @@ class Pacemaker:
         self._settle()
 
     def measure_outages(self, runs: int) -> None:
-        """Report how long clients get no answer after each kind of fault, without the start of the web server."""
+        """Report how long clients get no response after each kind of fault, without the start of the web server."""
         start_ms = server_start_ms()
         faults: dict[str, Callable[[], float]] = {
             "planned move": self._move,
@@ -183,13 +183,13 @@ class Pacemaker:
         report(name, time.monotonic() - began_s, "s")
 
     def measure_silences(self, lengths_s: Sequence[float]) -> None:
-        """Report what a silence of all networks does to the web server, and how long a takeover takes."""
+        """Report what an outage of all networks does to the web server, and how long a takeover takes."""
         for length_s in lengths_s:
             owner = self._nodes()[1]
             self._place(owner)
             server = self._scenario.server_pid(self._lab.machine(owner))
             answer_ms = first_answer_ms(self._scenario, length_s)
-            time.sleep(10.0)  # Pacemaker may stop the server after the silence
+            time.sleep(10.0)  # Pacemaker may stop the server after the network outage
             name = f"all networks are silent for {length_s:g} s [Pacemaker, default settings]"
             report(f"{name}: programs restarted", int(not Path(f"/proc/{server}").exists()), "of 1")
             report(f"{name}: first answer afterwards", answer_ms, "ms")
@@ -254,7 +254,7 @@ class Pacemaker:
         time.sleep(0.7)
 
     def _nodes(self) -> list[str]:
-        """Return the nodes that are online, the DC first. Return no nodes if Pacemaker does not answer yet."""
+        """Return the nodes that are online, the DC first. Return no nodes if Pacemaker does not respond yet."""
         try:
             status = ET.fromstring(self._run("crm_mon", "--output-as", "xml"))
         except RuntimeError:

@@ -31,7 +31,7 @@ PROFILES: Final = {
 }
 """The times of Patroni in seconds: its defaults, and the smallest values that its documentation allows."""
 HOME: Final = "/var/lib/quorate/patroni"
-"""The folder for the data. A lab machine keeps only /var/lib/quorate when it loses power."""
+"""The data directory. A lab machine keeps only /var/lib/quorate when it loses power."""
 BOOT: Final = read_script(__file__, "boot-patroni", HOME=HOME, SHARED_POINT=SHARED_MOUNT_POINT)
 
 
@@ -69,7 +69,7 @@ class Patroni(Database):
     @override
     def _switch_on(self, node: str) -> None:
         self._lab.power_on(node, program=None)
-        # Patroni did not rewind the former primary in this lab. Its return is not measured, so it gets a new copy.
+        # Patroni did not rewind the previous primary in this lab. Its return is not measured, so it gets a base backup.
         run(self._lab, node, "rm", "-rf", f"{HOME}/data")
         start(self._lab, node, *shell_command(BOOT))
 

@@ -1,7 +1,7 @@
 """Measure one decision step with 64 nodes and 10,000 groups: full placement, loss of a node, one report of a resource.
 
 Prints one line per figure, with its target. Only the decisions are measured. `bench/many_groups.py` includes the
-database and the network.
+store and the network.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ PLACEMENT_S, LOSS_S, STATUS_S = 1.5, 0.150, 0.002
 
 
 class World:
-    """The replica and the coordinator of a cluster without a database.
+    """The cache and the coordinator of a cluster without a store.
 
-    Each decision is written to the replica at once.
+    Each decision is written to the cache immediately.
     """
 
     def __init__(self, groups: int = GROUPS, copies: int = 1) -> None:
@@ -66,7 +66,7 @@ class World:
         self.coordinator = Coordinator(1, self.view, lambda: 1_800_000_000.0)
 
     def write(self, writes: Sequence[tuple[str, bytes | None]]) -> None:
-        """Write to the replica, as a watch does."""
+        """Write to the cache, as a watch does."""
         self.revision += 1
         changes = [WatchEvent(key, value, self.revision) for key, value in writes]
         self.view.apply(StorePosition(1, self.revision), changes)

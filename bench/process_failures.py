@@ -50,7 +50,7 @@ SLACK_MS: Final = 1000.0
 """Time in addition to the takeover bound: for commits, the start of the web server, and a machine that runs
 everything."""
 START_MS: Final = 2500.0
-"""Time for host and service to start again on a busy machine, and to bring the resources online."""
+"""Time for host and daemon to start again on a busy machine, and to bring the resources online."""
 UNFAILED_MS: Final = 150.0
 BACK_TIMEOUT_S: Final = 30.0
 

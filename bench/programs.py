@@ -6,7 +6,7 @@ On each node of a lab with three nodes, a third of the programs is started at th
 They are started as a resource host starts them, but without groups. `bench/many_groups.py` measures groups. While all
 programs run, the first node measures how a program ends, and how long a call takes.
 
-At the end, one resource host runs 1,000 programs that do nothing. Their processor time is that of the resource host
+At the end, one resource host runs 1,000 programs that do nothing. Their CPU time is that of the resource host
 with all its processes.
 """
 
@@ -132,7 +132,7 @@ def measure(lab: Lab, programs: int) -> None:
 
 
 def cpu_percent() -> float:
-    """Let a resource host run programs for some time. Return the processor time that this takes, in % of one core."""
+    """Let a resource host run programs for some time. Return the CPU time that this takes, in % of one core."""
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory, "host.sock")
         words = python_module_argv("quorate.resource_host", "--name", "bench", "--socket", str(path))
@@ -179,7 +179,7 @@ def start_programs(service: socket.socket) -> None:
 
 
 def cpu_time_s(pid: int) -> float:
-    """Return the processor time that a process and all processes below it have used."""
+    """Return the CPU time that a process and all its descendants have used."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     own_s = sum(map(int, fields[11:13])) / os.sysconf("SC_CLK_TCK")
     return own_s + sum(map(cpu_time_s, map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())))

@@ -4,7 +4,8 @@
 
 Four clients write without pause. Each figure is the longest time between two acknowledged commits. At the end, the
 program looks for acknowledged commits that were lost. The measurements are `move`, `crash`, `power`, `reader` (a power
-loss while a long query blocks a replica), `pgbouncer` (a move behind it), and `access` (a change of this property).
+loss while a long query blocks a replica), `pgbouncer` (a switchover behind it), and `access` (a change of this
+property).
 """
 
 from __future__ import annotations
@@ -101,7 +102,7 @@ class Database(ABC):
         self._scenario.lab.power_off(self._owner())
 
     def power_with_reader(self) -> None:
-        """Let a query on each replica block a change of the primary, and then switch off the primary."""
+        """Let a query on each replica block a change of the primary, and then power off the primary."""
         lab, owner = self._scenario.lab, self._owner()
         for machine in (one for one in lab.plan.node_machines if one.name != owner):
             source = f"host={CLIENT_NETWORK.address(machine.host)} user=postgres"

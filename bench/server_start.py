@@ -10,7 +10,7 @@ from quorate.lab.scenario import WEB_SERVER_ARGV
 
 
 def server_start_ms() -> float:
-    """Measure how long the web server alone takes from its start to its first answer, in milliseconds."""
+    """Measure how long the web server alone takes from its start to its first response, in milliseconds."""
     times: list[float] = []
     for attempt in range(3):
         port = 18080 + attempt

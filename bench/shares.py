@@ -4,7 +4,7 @@
 
 The share lies on a disk that two nodes see. The client writes a line every 50 ms, and opens the file again after the
 move. It cannot claim its open file again, so it waits until the grace period is over. The rest of the interruption
-consists of the stop on the former owner, and of the mount, the server's start and the address on the new one.
+consists of the stop on the previous owner, and of the mount, the server's start and the address on the new one.
 
 Prints one line for each part. The target is for the interruption without the grace period and the server's start.
 """

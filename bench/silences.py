@@ -1,8 +1,8 @@
-"""Measure what a silence of all networks, a stall and a change of the timings do to programs.
+"""Measure what an outage of all networks, a stall and a change of the timings do to programs.
 
     sudo .venv/bin/python bench/silences.py [--profile default] [--seconds 2,10,50] [--programs 500]
 
-`outages.py` measures the takeover after a power loss, and `pacemaker.py --silences` the same silences with Pacemaker.
+`outages.py` measures the takeover after a power loss, and `pacemaker.py --silences` the same outages with Pacemaker.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def new_cluster(profile: str, *, systemd: bool = False) -> Iterator[Cluster]:
 
 
 def silence(cluster: Cluster, length_s: float) -> None:
-    """Report which programs survive a silence, if an open connection does, and when clients get an answer again."""
+    """Report which programs survive a network outage, if an open connection does, and when clients are served again."""
     scenario, name = cluster.scenario, f"all networks are silent for {length_s:g} s [{cluster.lab.plan.profile}]"
     with open_connection(cluster, "node1") as send:
         programs = [scenario.server_pid(cluster.lab.machine(PREFERRED_NODE)), *processes(cluster, "node1", "86400")]
@@ -80,7 +80,7 @@ def many_programs(cluster: Cluster, count: int) -> None:
 
 
 def long_lease(cluster: Cluster) -> None:
-    """Report how many groups start again because the lease changes, or because a node stands still within it."""
+    """Report how many groups start again because the lease changes, or because a node stalls within it."""
     scenario, lab, began_s = cluster.scenario, cluster.lab, boot_time_s()
 
     def left_s() -> list[float]:

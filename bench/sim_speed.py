@@ -1,6 +1,6 @@
 """Measure how fast simulated time passes for a cluster of five nodes. Prints one line per figure, with its target.
 
-A figure is the number of simulated seconds per second of processor time on one core. So other busy programs do not
+A figure is the number of simulated seconds per second of CPU time on one core. So other busy programs do not
 affect it. "Quiet" is a cluster without faults. "Faulty" are clusters that are drawn from seeds, as `scripts/simulate`
 draws them.
 """
@@ -25,7 +25,7 @@ UNIT = "simulated s per s"
 
 
 def speed(worlds: list[Options]) -> float:
-    """Return the simulated seconds per second of processor time, for all these clusters together."""
+    """Return the simulated seconds per second of CPU time, for all these clusters together."""
     began = process_time()
     virtual_s = 0.0
     for options in worlds:

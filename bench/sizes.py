@@ -2,10 +2,10 @@
 
     sudo .venv/bin/python bench/sizes.py [--nodes 3,4,8,12,24] [--runs N] [--seconds 20]
 
-All nodes share the processors of this machine, so a large cluster is slower here than on machines of its own. From four
+All nodes share the CPUs of this machine, so a large cluster is slower here than on machines of its own. From four
 nodes on, the last one has no vote. The owner that loses power is in turn the last node, a voter, and the coordinator.
 More than twelve nodes start and lose power with the profile `wide`, because two cores are too few for them otherwise.
-The processor time is always that of the profile `default`.
+The CPU time is always that of the profile `default`.
 """
 
 from __future__ import annotations
@@ -86,14 +86,14 @@ def power_loss(scenario: Scenario, turn: int) -> tuple[float, list[str]]:
 
 
 def has_default_profile(scenario: Scenario) -> bool:
-    """Return True if no node relies on a longer lease any more. Pause first, because each question costs time."""
+    """Return True if no node relies on a longer lease any more. Pause first, because each query costs time."""
     time.sleep(CALMING_S)
     status: dict[str, Any] = scenario.cli_json("status")
     return bool(status["takeover_bound_s"] < TARGET_MS / 1000)
 
 
 def idle_percent(scenario: Scenario, node: str, seconds: float) -> float:
-    """Return a node's processor time, in % of a core. If one of its processes ends, show the node's log and exit."""
+    """Return a node's CPU time, in % of a core. If one of its processes exits, show the node's log and exit."""
     pids = idle.processes(scenario, node)[0]
     roles = processes_by_role(pids)
     try:
@@ -105,7 +105,7 @@ def idle_percent(scenario: Scenario, node: str, seconds: float) -> float:
 
 
 def measure(nodes: int, runs: int | None, seconds: float) -> float:
-    """Report the figures of one size. Return the processor time of the last node, in % of a core."""
+    """Report the figures of one size. Return the CPU time of the last node, in % of a core."""
     runs = runs if runs is not None else 10 if nodes == TARGET_NODES else 5
     profile = "default" if nodes <= TARGET_NODES else "wide"
     with cluster_of(nodes, profile) as scenario:

@@ -1,4 +1,4 @@
-"""Measure `status` with 64 nodes and 10,000 groups: its time, and how long it blocks the service's event loop.
+"""Measure `status` with 64 nodes and 10,000 groups: its time, and how long it blocks the daemon's event loop.
 
 Prints one line per figure, with its target. The event loop decides and renews leases, so queries must not block it.
 """

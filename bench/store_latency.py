@@ -1,7 +1,7 @@
 """Measure how fast the port `Store` is with real etcd. Prints one line per figure, most with a target.
 
-Set QUORATE_ETCD to the etcd binary, or have it in PATH. Members sync to disk as in production. Their folders lie in the
-system's temporary folder, so the figures depend on its disk. Figures are medians in milliseconds.
+Set QUORATE_ETCD to the etcd binary, or have it in PATH. Members sync to disk as in production. Their data is in the
+system's temporary directory, so the figures depend on its disk. Figures are medians in milliseconds.
 """
 
 from __future__ import annotations

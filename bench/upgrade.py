@@ -2,11 +2,11 @@
 
     sudo .venv/bin/python bench/upgrade.py [--count 100] [--loops 4] [--profile default|fast] [--ordinary]
 
-A prober asks the web service of a group 100 times a second. Busy loops use the processors meanwhile. The targets: no
+A prober queries the web service of a group 100 times a second. Busy loops use the CPUs meanwhile. The targets: no
 client is interrupted, and no node loses its lease. The shortest remaining time of any lease shows how close it came to
 that.
 
-The prober and the program of the group have real-time priority. Otherwise, the busy loops would delay the answers also
+The prober and the program of the group have real-time priority. Otherwise, the busy loops would delay responses also
 without an upgrade. With `--ordinary`, the program has the priority of an ordinary program, and the time before the
 upgrades shows what the busy loops alone do.
 """

@@ -54,7 +54,7 @@ class LocalConnection(http.client.HTTPConnection):
 
 
 def ask(connection: http.client.HTTPConnection, method: str, path: str, body: object) -> bytes:
-    """Send a request with a JSON body, and return the answer."""
+    """Send a request with a JSON body, and return the response."""
     connection.request(method, path, json.dumps(body).encode())
     answer = connection.getresponse()
     text = answer.read()

@@ -1,8 +1,8 @@
 """Get what the package contains besides Quorate and its libraries: Python and libpq from conda-forge, etcd from Debian.
 
     packaging/python packaging/inputs.py etcd        print the path of the locked etcd, and download it if necessary
-    packaging/python packaging/inputs.py tool NAME   the same for the folder of a tool of the build or of the soak
-    packaging/python packaging/inputs.py renew       lock the newest versions, for the processor of this machine
+    packaging/python packaging/inputs.py tool NAME   the same for the directory of a tool of the build or soak
+    packaging/python packaging/inputs.py renew       lock the newest versions, for this machine's architecture
 
 `locks/ARCHITECTURE.json` names each file with its hash. Debian deletes replaced files after some time: then renew.
 Files of Debian come from the mirror that apt uses, or from QUORATE_DEBIAN_MIRROR. They are kept in build/inputs.
@@ -55,7 +55,7 @@ def run(*words: str | Path) -> str:
 
 
 def lock() -> dict[str, Any]:
-    """Return the locked inputs for the processor of this machine."""
+    """Return the locked inputs for this machine's architecture."""
     if not LOCK.exists():
         sys.exit(f"{LOCK} is missing; run: packaging/python packaging/inputs.py renew")
     found: dict[str, Any] = json.loads(LOCK.read_text())
@@ -102,7 +102,7 @@ def debian_file(locked: dict[str, str]) -> Path:
 
 
 def etcd_files() -> Path:
-    """Return the folder with the files of the locked package of etcd."""
+    """Return the directory with the files of the locked package of etcd."""
     package = debian_file(lock()["etcd"])
     directory = package.with_suffix("")
     if not directory.exists():
@@ -129,7 +129,7 @@ def conda_environment(prefix: Path, final_prefix: str, locked: list[dict[str, st
 
 
 def tool(name: str) -> Path:
-    """Return the folder of a locked tool. Install it if necessary."""
+    """Return the directory of a locked tool. Install it if necessary."""
     locked = lock()["tools"][name]
     CACHE.mkdir(parents=True, exist_ok=True)
     prefix = CACHE.resolve() / f"{name}-{hashlib.sha256(json.dumps(locked).encode()).hexdigest()[:8]}"

@@ -15,7 +15,7 @@ from pathlib import Path
 
 
 def copy_libraries(requirements: str, directory: Path) -> None:
-    """Copy each library that `requirements` names with its version. End the program if one does not fit."""
+    """Copy each library that `requirements` names with its version. Exit if one does not fit."""
     for name, version in re.findall(r"^([\w.-]+)==(\S+)", requirements, re.MULTILINE):
         library = metadata.distribution(name)
         if library.version != version:

@@ -1,8 +1,8 @@
 """Get other versions of PostgreSQL for the tests: PostgreSQL from conda-forge, and pgBackRest from Debian.
 
-    python packaging/postgresql.py 17      print the folder with the programs, which are installed if necessary
+    python packaging/postgresql.py 17      print the directory with the programs, which are installed if necessary
     python packaging/postgresql.py s3      the same for MinIO, the S3 server for tests of backups
-    python packaging/postgresql.py renew   lock the newest versions, for the processor of this machine
+    python packaging/postgresql.py renew   lock the newest versions, for this machine's architecture
 
 The package contains none of them. The installation needs root, because the user postgres must reach the programs.
 """
@@ -29,7 +29,7 @@ STARTER: Final = '#!/bin/sh\nLD_LIBRARY_PATH={0}/lib exec {0}/debian/usr/bin/pgb
 
 
 def install(version: str) -> Path:
-    """Return the folder with the locked programs of a major version. It has pgbackrest, too."""
+    """Return the directory with the locked programs of a major version. It has pgbackrest, too."""
     if not LOCK.exists():
         sys.exit(f"{LOCK} is missing; run: .venv/bin/python packaging/postgresql.py renew")
     lock = json.loads(LOCK.read_text())

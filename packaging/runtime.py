@@ -3,7 +3,7 @@
     python packaging/runtime.py FOLDER [--local] [--etcd FILE]
 
 With `--local`, Python and etcd are those of this machine, and nothing is downloaded. `FOLDER/components.json` lists
-everything that the folder contains, in the format CycloneDX.
+everything that the directory contains, in the format CycloneDX.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ LINKS: Final = {
     "ssl/cert.pem": "/etc/pki/tls/cert.pem",  # RHEL
     "share/zoneinfo": "/usr/share/zoneinfo",
 }
-"""Authorities and time zones are those of the machine, which its distribution keeps up to date."""
+"""CAs and time zones are those of the machine, which its distribution keeps up to date."""
 Component = dict[str, object]
 
 
@@ -119,7 +119,7 @@ def add_licences_of_etcd(directory: Path) -> list[Component]:
     modules = inputs.lock()["modules_of_etcd"]
     for module in modules:
         (licences / module["name"]).write_bytes(inputs.copyright_of(module))
-    # These files refer to the texts of common licences, which only Debian has in this folder.
+    # These files refer to the texts of common licenses, which only Debian has in this directory.
     for name in ("Apache-2.0", "MPL-2.0"):
         shutil.copy(Path("/usr/share/common-licenses") / name, licences)
     return [component(one["name"], one["version"], f"pkg:deb/debian/{one['name']}@{one['version']}") for one in modules]
@@ -155,7 +155,7 @@ def _licence(library: metadata.Distribution) -> str:
 
 
 def main() -> None:
-    """Make the folder."""
+    """Create the directory."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path)
     parser.add_argument("--local", action="store_true")

@@ -31,7 +31,7 @@ settings.register_profile(
     max_examples=int(os.environ.get("QUORATE_TEST_EXAMPLES", "15")),
 )
 settings.load_profile("quorate")
-"""A property has no time limit, because the machine may be busy; `bench/` measures time. `./test` always uses the same
+"""A property has no deadline, because the machine may be busy; `bench/` measures time. `./test` always uses the same
 examples. The soak uses new ones, and many more."""
 
 gc.set_threshold(50_000)  # `leaks` collects after each test anyway
@@ -60,9 +60,9 @@ _ORDER_SEED = os.environ.setdefault("QUORATE_TEST_ORDER", str(random.randrange(1
 """Decides the order of the tests without real nodes. Workers inherit it, because all must have the same order."""
 
 _HOME = TemporaryDirectory(prefix="quorate-home-")
-"""A home folder for the tests: `cluster create` writes a profile there, and must not replace one of the developer."""
+"""A home directory for tests: `cluster create` writes a context there, and must not replace the developer's."""
 os.environ["HOME"] = _HOME.name
-# If this is set, every new client reads all authorities in this file. No test needs them.
+# If this is set, every new client reads all CAs in this file. No test needs them.
 os.environ.pop("SSL_CERT_FILE", None)
 
 
@@ -82,7 +82,7 @@ TOGETHER = (
         "test_replicated_database",
         "test_drills_on_nodes",
         "test_checks_on_nodes",
-        "test_copies_on_nodes",
+        "test_clones_on_nodes",
         "test_upgrades_in_place",
         "test_programs_in_the_cluster",
         "test_overload",

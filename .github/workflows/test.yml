@@ -16,7 +16,7 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
-    # The tests need the packages of Debian 12. Labs need namespaces, control groups and loop devices.
+    # The tests need the packages of Debian 12. Labs need namespaces, cgroups and loop devices.
     container: &debian
       image: debian:12
       options: --privileged --init --cgroupns=host --volume /dev:/dev

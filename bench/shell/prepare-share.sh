@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Creates the shared folder on its disk.
+# Creates the shared directory on its disk.
 # Arguments: DEVICE FOLDER
 set -e
 mkdir /run/files

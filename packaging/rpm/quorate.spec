@@ -23,7 +23,7 @@ Recommends: ca-certificates, tzdata
 %install
 cp -al %{tree}/etc %{tree}/usr %{buildroot}
 
-# During %%post, the files of the former version are still there.
+# During %%post, the files of the previous version are still there.
 %posttrans
 /usr/lib/quorate/package/bin/activate
 

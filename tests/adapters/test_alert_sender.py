@@ -159,7 +159,7 @@ async def send_with_little_memory(receiver: AlertReceiver) -> str:
 
 
 @pytest.mark.parametrize("is_packed", [False, True])
-async def test_huge_answer_of_a_webhook_is_neither_read_nor_unpacked(is_packed: bool) -> None:
+async def test_huge_response_of_a_webhook_is_neither_read_nor_unpacked(is_packed: bool) -> None:
     body = [gzip.compress(bytes(50_000_000), 1)] if is_packed else [b"x" * 1_000_000] * 50
     head = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n" % sum(map(len, body))
     head += b"Content-Encoding: gzip\r\n\r\n" if is_packed else b"\r\n"
@@ -185,7 +185,7 @@ async def test_huge_output_of_a_command_is_not_kept(tmp_path: Path) -> None:
     ],
     ids=["drips", "floods"],
 )
-async def test_mail_server_that_never_finishes_its_answer_is_left(
+async def test_mail_server_that_never_finishes_its_response_is_left(
     greeting: Iterable[bytes], timeout_s: float, words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(alerts, "DELIVERY_TIMEOUT_S", timeout_s)

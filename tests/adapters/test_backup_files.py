@@ -1,4 +1,4 @@
-"""Backup files: a new backup replaces the former one completely, or the former one stays."""
+"""Backup files: a new backup replaces the previous one completely, or the previous one stays."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from quorate.model.backup.archive import BACKUP_FORMAT_VERSION, BackupManifest
 from quorate.model.problems import Refused
 
 if TYPE_CHECKING:
-    from user_folders import Directories  # a subprocess below imports this module without the test helpers
+    from user_directories import Directories  # a subprocess below imports this module without the test helpers
 
 MANIFEST = BackupManifest(
     format=BACKUP_FORMAT_VERSION, cluster_id="c", cluster_name="al/pha ä", generation=1, revision=7,

@@ -11,7 +11,7 @@ import zlib
 from pathlib import Path
 
 import pytest
-from user_folders import Directories
+from user_directories import Directories
 
 from quorate.adapters import file_trees
 from quorate.adapters.encryption import decrypt, derive_checkpoint_key, keyed_digest, seal
@@ -155,7 +155,7 @@ while True:
 
 @pytest.mark.root
 def test_user_who_swaps_a_directory_for_a_symlink_cannot_read_or_change_files_of_root(directories: Directories) -> None:
-    """Files of root are not saved from behind the link, and nothing is restored into a folder of root."""
+    """Files of root are not saved from behind the link, and nothing is restored into a directory of root."""
     (directories.roots / "secret").write_text("secret")
     (directories.roots / "secret").chmod(0o600)
     before = read_tree(directories.roots, MIB)

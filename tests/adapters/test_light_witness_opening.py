@@ -133,7 +133,7 @@ def test_directory_or_pipe_instead_of_a_credentials_file_is_reported(tmp_path: P
         ),
     ],
 )
-def test_all_errors_of_a_credentials_file_are_reported_at_once(path: Path, content: str, expected: list[str]) -> None:
+def test_all_errors_of_a_credentials_file_are_reported_together(path: Path, content: str, expected: list[str]) -> None:
     assert codes(write(path, content)) == expected
 
 

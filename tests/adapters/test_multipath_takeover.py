@@ -1,4 +1,4 @@
-"""A former owner can write on no path, at whatever moment it is suspended (decision 0264).
+"""A previous owner can write on no path, at whatever moment it is suspended (decision 0264).
 
 Each test stops one node before one of its steps, lets the other node do all its work, and continues. It does so for
 every step, and for every set of cables that are pulled. The checker only tries to write.
@@ -72,7 +72,7 @@ class Scenario:
 
 
 def scenarios(kind: Kind) -> Iterator[Scenario]:
-    """Yield every story after its end. A beat of 0 is a data disk, and 1 is a quorum disk."""
+    """Yield every scenario after its end. A beat of 0 is a data disk, and 1 is a quorum disk."""
     for cables, beat, previous_waits in itertools.product(itertools.product(CABLES, repeat=3), (0, 1), (True, False)):
         if not cables[0][0] or cables[0][1] < cables[0][2]:  # the others only have the paths in another order
             continue
@@ -126,7 +126,7 @@ def test_previous_owner_writes_if_one_of_the_three_rules_is_broken(broken: Kind)
     assert any(scenario.has_written for scenario in scenarios(broken))
 
 
-def test_path_gets_no_key_and_the_owner_keeps_the_disk_if_multipathd_does_not_answer() -> None:
+def test_path_gets_no_key_and_owner_keeps_the_disk_if_multipathd_does_not_respond() -> None:
     def fail() -> None:
         raise ConnectionRefusedError
 

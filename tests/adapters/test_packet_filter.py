@@ -1,4 +1,4 @@
-"""The kernel enforces the lease: protected addresses answer only while the lease is valid."""
+"""The kernel enforces the lease: protected addresses respond only while the lease is valid."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def family(address: str) -> socket.AddressFamily:
 
 
 class Echo:
-    """Answer every datagram to one address until the test ends."""
+    """Respond to every datagram to one address until the test ends."""
 
     def __init__(self, owner: Namespace, address: str = ADDRESS) -> None:
         self._socket = owner.inside(lambda: socket.socket(family(address), socket.SOCK_DGRAM))
@@ -51,7 +51,7 @@ class Echo:
             try:
                 data, sender = self._socket.recvfrom(64)
                 self._socket.sendto(data, sender)
-            except (TimeoutError, PermissionError):  # the kernel dropped the answer
+            except (TimeoutError, PermissionError):  # the kernel dropped the response
                 continue
 
     def close(self) -> None:
@@ -72,7 +72,7 @@ def answers(asking: socket.socket, wait_s: float = 0.05) -> bool:
     deadline_s = time.monotonic() + wait_s
     try:
         asking.send(question)
-        while asking.recv(64) != question:  # an answer to an earlier question
+        while asking.recv(64) != question:  # a response to an earlier request
             asking.settimeout(max(deadline_s - time.monotonic(), 0.001))
     except OSError:
         return False
@@ -99,7 +99,7 @@ def let_lease_expire(guard: AddressGuard, owner: Namespace, address: str, receiv
 
 
 @pytest.mark.root
-def test_protected_address_stops_answering_when_the_lease_is_not_renewed(cable: tuple[Namespace, Namespace]) -> None:
+def test_protected_address_stops_responding_when_the_lease_is_not_renewed(cable: tuple[Namespace, Namespace]) -> None:
     owner, client = cable
     guard, route = owner.inside(AddressGuard), owner.inside(RouteSocket)
     index = next(link.index for link in route.links() if link.name == "link0")
@@ -265,7 +265,7 @@ def test_kernel_gets_the_lifetime_of_an_added_address(cable: tuple[Namespace, Na
 
 
 @pytest.mark.root
-def test_ipv6_address_answers_at_once_and_stops_answering_when_the_lease_expires(
+def test_ipv6_address_responds_immediately_and_stops_when_the_lease_expires(
     cable: tuple[Namespace, Namespace],
 ) -> None:
     owner, client = six(cable)

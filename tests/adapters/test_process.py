@@ -15,7 +15,7 @@ from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
 import pytest
-from user_folders import USER, Directories
+from user_directories import USER, Directories
 
 from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, SandboxedProcess
 from quorate.adapters.process.output import MAX_LINES_PER_PERIOD, RATE_LIMIT_PERIOD_S, OutputWriter
@@ -359,12 +359,12 @@ async def main():
     await asyncio.Event().wait()
 asyncio.run(main())
 """
-"""A process that starts one program, as a resource host does. It prints the pid of the first process."""
+"""A process that starts one program, as a resource host does. It prints the pid of the init process."""
 AS_ORDINARY_USER = (
     *("setpriv", "--reuid", "65534", "--clear-groups"),
     *("--inh-caps", "+dac_read_search", "--ambient-caps", "+dac_read_search"),
 )
-"""The capability lets the user read the Python of the tests, which may be in a folder of root."""
+"""The capability lets the user read the Python of the tests, which may be in a directory of root."""
 MANY_PROCESSES = "trap '' TERM HUP; setsid sh -c 'sleep 86411 & sleep 86412 & echo ready; wait' & sleep 86413"
 
 
@@ -397,7 +397,7 @@ def test_all_processes_of_a_program_end_if_the_host_is_killed(*, helper_too: boo
 
 @pytest.mark.root
 def test_end_of_a_sandbox_is_proved_while_host_and_helper_are_stopped() -> None:
-    """The sentinel kills the first process. Its end must not depend on a process that reads exit statuses."""
+    """The sentinel kills the init process. Its exit must not depend on a process that reads exit statuses."""
     with running_host(MANY_PROCESSES) as (host, init_process):
         below = descendants(init_process)
         for pid in (host.pid, *children(host.pid)):

@@ -1,4 +1,4 @@
-"""Limits of programs by control group: what is written for each version of the kernel's interface, and where.
+"""Limits of programs by cgroup: what is written for each version of the kernel's interface, and where.
 
 Here, files replace the kernel. `tests/resource_host/test_program_limits.py` tests the effect on real programs.
 """
@@ -32,7 +32,7 @@ def own(tmp_path: Path, text: str) -> Path:
 
 
 def resources(tmp_path: Path, controllers: str) -> Path:
-    """Make the control group that `node.sentinel.node_cgroups` prepares."""
+    """Create the cgroup that `node.sentinel.node_cgroups` prepares."""
     group = tmp_path / "system.slice/quorate.service/resources"
     (group / "hosts").mkdir(parents=True)
     (group / "cgroup.subtree_control").write_text(controllers)

@@ -45,7 +45,7 @@ def test_fabric_routes_are_restored_after_their_interface_was_down(cable: tuple[
 def test_peer_that_no_network_reaches_is_logged_once_for_each_network(
     cable: tuple[Namespace, Namespace], capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """A node that is off and known by former addresses alone: two lines at every look once filled the log."""
+    """A node that is off and known by previous addresses alone: two lines at every poll once filled the log."""
     owner, _ = cable
     previous = {"a": "203.0.113.2", "b": "203.0.113.3"}
 

@@ -1,4 +1,4 @@
-"""The database while no node runs one of its members."""
+"""The cluster database while no node runs one of its members."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from quorate.adapters.etcd.store import EtcdStore
 from quorate.ports.store import StoreUnavailable
 
 
-async def test_watch_reports_that_the_database_is_unavailable_if_it_has_no_member() -> None:
-    """The quorum resource alone votes, and no node runs it. The service once ended with an error here."""
+async def test_watch_reports_that_the_store_is_unavailable_if_it_has_no_member() -> None:
+    """The quorum resource alone votes, and no node runs it. The daemon once exited with an error here."""
     async with EtcdClient([]) as etcd_client:
         with pytest.raises(StoreUnavailable):
             await anext(EtcdStore(etcd_client).watch("", after_revision=1))

@@ -58,7 +58,7 @@ def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 async def use_agent_and_restart(rest: Rest, agent: Path) -> None:
-    """Create a resource of the agent. Then let the node forget the agent, as a new service has."""
+    """Create a resource of the agent. Then let the node forget the agent, as a new daemon has."""
     async with rest.local() as root:
         assert (await root.post("/v1/groups", json={"name": "web"})).is_success
         made = await root.post("/v1/resources", json={"name": "app", "group": "web", "type": "ocf:site:app"})
@@ -125,7 +125,7 @@ async def test_wait_for_a_change_ends_when_its_caller_leaves_and_the_change_stay
                 pass
 
 
-async def test_no_route_of_a_new_service_reads_an_agent_in_the_event_loop(rest: Rest, agent: Path) -> None:
+async def test_no_route_of_a_new_daemon_reads_an_agent_in_the_event_loop(rest: Rest, agent: Path) -> None:
     """The fixture `hidden_faults` fails the test if the event loop waits for the agent."""
     await use_agent_and_restart(rest, agent)
     async with rest.local() as root:
@@ -144,7 +144,7 @@ async def test_no_route_of_a_new_service_reads_an_agent_in_the_event_loop(rest: 
 async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_busy(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The list of properties took 110 ms of processor time, and a flood of it cost a node its lease."""
+    """The list of properties took 110 ms of CPU time, and a flood of it cost a node its lease."""
     steps_s: list[float] = []
     monkeypatch.setattr(caller_limits, "with_cpu_accounting", lambda work, _: with_cpu_accounting(work, steps_s.append))
     async with rest.local() as root:
@@ -165,7 +165,7 @@ async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_bu
         gc.disable()  # a collection would belong to the objects of other tests
         try:
             for route in (route for route in ROUTES if route.preview_role is Role.VIEWER):
-                for _ in range(5):  # the first request can load code, and other programs can slow the processor
+                for _ in range(5):  # the first request can load code, and other programs can slow the CPU
                     if await longest_step_s(route) < LONGEST_STEP_S * slowdown():
                         break
                 else:

@@ -19,7 +19,7 @@ Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Answer like a console that repeats what it gets."""
+    """Respond like a console that repeats what it gets."""
     while data := await reader.read(100):
         writer.write(data)
     writer.close()
@@ -51,7 +51,7 @@ async def browser(port: int) -> Connection:
 
 
 async def answers(connection: Connection) -> bool:
-    """Return True if the console still answers over this connection."""
+    """Return True if the console still responds over this connection."""
     reader, writer = connection
     try:
         writer.write(b"hello")

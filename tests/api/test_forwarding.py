@@ -1,4 +1,4 @@
-"""Requests that one node forwards to another node: which address it asks, and answers that are lost."""
+"""Requests that one node forwards to another node: which address it uses, and responses that are lost."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ async def test_machine_with_another_key_than_the_node_gets_no_request(tmp_path: 
 
 
 @pytest.mark.parametrize("answer", [b"", WHOLE[:-1]])
-async def test_outcome_is_unknown_if_the_answer_of_the_other_node_is_not_complete(
+async def test_outcome_is_unknown_if_the_response_of_the_other_node_is_not_complete(
     tmp_path: Path, answer: bytes
 ) -> None:
     async with node2(tmp_path, answer) as (spec, certificate, asked):
@@ -104,7 +104,7 @@ async def test_outcome_is_unknown_if_the_answer_of_the_other_node_is_not_complet
     assert len(asked) == 1, "a change is never sent twice"
 
 
-async def test_answer_of_another_node_that_is_too_long_is_not_read_to_its_end(tmp_path: Path) -> None:
+async def test_response_of_another_node_that_is_too_long_is_not_read_to_its_end(tmp_path: Path) -> None:
     size = MAX_RESPONSE_BYTES + 1
     async with node2(tmp_path, WHOLE.replace(b": 2", b": %d" % size)[:-2] + b" " * size) as (spec, certificate, _):
         with pytest.raises(ChangeOutcomeUnknown, match="larger than"):
@@ -112,7 +112,7 @@ async def test_answer_of_another_node_that_is_too_long_is_not_read_to_its_end(tm
 
 
 @pytest.mark.parametrize("profile", PROFILES)
-def test_node_that_is_near_enough_for_the_database_is_near_enough_for_all_other_requests(profile: str) -> None:
+def test_node_that_is_near_enough_for_etcd_is_near_enough_for_all_other_requests(profile: str) -> None:
     round_trip_s = PROFILES[profile].connect_timeout_s / 2
     assert min(CONNECT_TIMEOUT_S, peers.ROUND_TRIP_TIMEOUT_S) > 2 * round_trip_s
     assert min(NODE_QUERY_TIMEOUT_S, rollback_guard.REQUEST_TIMEOUT_S) > 4 * round_trip_s, (

@@ -1,6 +1,6 @@
-"""No input makes the service compute for long: every route gets huge and adversarial values in each of its fields.
+"""No input makes the daemon compute for long: every route gets huge and adversarial values in each of its fields.
 
-The tests count the CPU time of the service, in the event loop and in threads. A worker may take as long as it needs.
+The tests count the CPU time of the daemon, in the event loop and in threads. A worker may take as long as it needs.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ pytestmark = [pytest.mark.no_cover, pytest.mark.timeout(900)]  # an administrato
 
 __all__ = ["browser"]
 LONGEST_STEP_S = 0.4
-"""The sentinel kills a service that makes no progress for about a second."""
+"""The sentinel kills a daemon that makes no progress for about a second."""
 MAX_VALUES = MAX_BODY_VALUES - 20
 NAMES = [f"{'ab' * 29}{number:03}" for number in range(100)]
 MISSPELT = ["ba" + name[2:] for name in NAMES]
@@ -145,7 +145,7 @@ def requests(route: Route, size: int, shape: int) -> Iterator[tuple[str, str, di
 @pytest.mark.parametrize(
     "role", ["viewer", *(pytest.param(role, marks=pytest.mark.soak) for role in ("operator", "administrator"))]
 )
-async def test_no_route_computes_for_long_in_the_service(rest: Rest, steps_s: list[float], role: str) -> None:
+async def test_no_route_computes_for_long_in_the_daemon(rest: Rest, steps_s: list[float], role: str) -> None:
     own, slow = Role[role.upper()], list[str]()
     async with rest.remote(role) as http:
         for number, route in enumerate(route for route in ROUTES if route.preview_role <= own):
@@ -276,7 +276,7 @@ async def test_import_with_many_unknown_parents_costs_little(rest: Rest, steps_s
     assert max(steps_s) < LONGEST_STEP_S * slowdown()
 
 
-async def test_title_of_an_operator_does_not_fill_the_database(tmp_path: Path) -> None:
+async def test_title_of_an_operator_does_not_fill_the_store(tmp_path: Path) -> None:
     async with rest_server(tmp_path) as rest, rest.remote("operator") as http:
         body = {"changes": [{"path": "/v1/nodes/node2/pause"}], "title": "x" * 60_000}
         (await http.post("/v1/changes", json=body)).raise_for_status()

@@ -203,7 +203,7 @@ def test_no_virtual_machine_is_created_while_a_node_stays_silent(
         assert "node2 [may_run_already" in nodes.line.run(*way, status=2), way
     answers.append(PreflightResult())
     turns = itertools.count()
-    nodes.line.run(*ways[-1])  # the node answers the second question
+    nodes.line.run(*ways[-1])  # the node responds to the second request
 
 
 @pytest.mark.slow

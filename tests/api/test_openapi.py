@@ -1,4 +1,4 @@
-"""The OpenAPI document is true: schemathesis makes requests from it, and compares the answers with it.
+"""The OpenAPI document is true: schemathesis makes requests from it, and compares the responses with it.
 
 The administrator Ann sends the requests to a node in memory. Before each request, the cluster is in the same state.
 """
@@ -88,7 +88,7 @@ def operations() -> dict[str, APIOperation[Any, Any, Any, Any]]:
 
 
 class Cluster:
-    """A node in memory, and the application that answers for it."""
+    """A node in memory, and the application that responds for it."""
 
     def __init__(self, runner: asyncio.Runner, world: NodeInMemory) -> None:
         self._runner, self._world = runner, world
@@ -157,7 +157,7 @@ def is_number(value: object) -> bool:
 @pytest.mark.slow
 @pytest.mark.parametrize("count", first(1, [2, 400]))
 @pytest.mark.parametrize("label", LABELS)
-def test_answers_are_as_the_openapi_document_says(label: str, count: int, cluster: Cluster) -> None:
+def test_responses_are_as_the_openapi_document_says(label: str, count: int, cluster: Cluster) -> None:
     operation = operations()[label]
 
     @seed(SEED + 1)

@@ -37,7 +37,7 @@ def change_id(rest: Rest, age_s: float = 0.0) -> str:
 SEVERAL = {"changes": [{"path": "/v1/groups", "body": {"name": "second"}}]}
 
 
-async def test_repeated_request_makes_no_second_change_and_gets_the_same_answer(rest: Rest) -> None:
+async def test_repeated_request_makes_no_second_change_and_gets_the_same_response(rest: Rest) -> None:
     async with rest.local() as http:
         given = {"change_id": change_id(rest)}
         first = await http.post("/v1/groups", json={"name": "web"}, params=given)

@@ -30,7 +30,7 @@ RETRY_FOR_S = 30.0
 
 
 class Target(NamedTuple):
-    """A route, with the socket of its server. `refuses` is False if the route answers without reading a body."""
+    """A route, with the socket of its server. `refuses` is False if the route responds without reading a body."""
 
     socket: Path
     line: str
@@ -114,7 +114,7 @@ async def test_every_route_ends_a_request_that_drips(
         await asyncio.gather(*map(drip, chosen[first : first + 64]))
 
 
-async def test_answer_may_take_longer_than_the_limit_for_its_request(
+async def test_response_may_take_longer_than_the_timeout_for_its_request(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(AuthenticatingProtocol, "request_limit_s", 0.3)

@@ -1,4 +1,4 @@
-"""Requests to the REST API and their answers, over real sockets and real TLS."""
+"""Requests to the REST API and their responses, over real sockets and real TLS."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
         yield made
 
 
-async def test_node_that_has_not_read_the_database_answers_503_instead_of_empty_lists(rest: Rest) -> None:
+async def test_node_that_has_not_read_the_store_returns_503_instead_of_empty_lists(rest: Rest) -> None:
     rest.world.view = ClusterView()
     async with rest.local() as http:
         for route in ROUTES:
@@ -91,7 +91,7 @@ async def test_group_can_be_created_brought_online_and_shown_but_not_deleted_whi
 
 
 @pytest.mark.conformance("RS-01", "ST-01")
-async def test_online_request_is_answered_before_the_resource_is_online(rest: Rest) -> None:
+async def test_online_request_returns_before_the_resource_is_online(rest: Rest) -> None:
     async with rest.local() as http:
         await http.post("/v1/groups", json={"name": "web"})
         await rest.world.assign("web", 1)
@@ -132,7 +132,7 @@ async def test_loss_of_changes_must_be_allowed_by_a_setting_or_accepted_while_re
 
 
 @pytest.mark.conformance("ST-05")
-async def test_group_comes_online_on_the_named_node_or_the_answer_says_why_not(rest: Rest) -> None:
+async def test_group_comes_online_on_the_named_node_or_the_response_says_why_not(rest: Rest) -> None:
     world, at = rest.world, {"to": "node2", "wait_s": "30"}
     async with rest.local() as http:
         await http.post("/v1/groups", json={"name": "web"})
@@ -220,7 +220,7 @@ async def test_every_query_refuses_a_name_that_does_not_exist(rest: Rest) -> Non
             assert answer.status_code == 404 or codes(answer) in ({"incident_unknown"}, {"change_unknown"}), path
 
 
-async def test_request_that_waits_is_answered_when_the_group_is_online(rest: Rest) -> None:
+async def test_request_that_waits_returns_when_the_group_is_online(rest: Rest) -> None:
     async with rest.local() as http:
         await http.post("/v1/groups", json={"name": "web"})
         await http.post("/v1/resources", json=SITE)
@@ -300,7 +300,7 @@ async def test_each_subscriber_receives_only_events_of_the_kinds_that_it_asked_f
 
 
 async def second_node(rest: Rest) -> tuple[NodeInMemory, ApiServer]:
-    """Start node 2: a second server on the same database."""
+    """Start node 2: a second server on the same store."""
     other = NodeInMemory(rest.world.signer, node=2, engine=rest.world.engine, view=rest.world.view)
     other.events = rest.world.events
     second = ApiServer()
@@ -359,7 +359,7 @@ async def test_stop_request_is_forwarded_to_the_node_that_it_names(rest: Rest) -
 
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", [Fault.UNAVAILABLE, None])
-async def test_node_stops_on_request_although_the_database_does_not_record_it(rest: Rest, fault: Fault | None) -> None:
+async def test_node_stops_on_request_although_the_store_does_not_record_it(rest: Rest, fault: Fault | None) -> None:
     """On the last nodes of a cluster, `node stop` was refused, and they did not stop."""
     if fault is None:
         await rest.world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a")))
@@ -374,7 +374,7 @@ async def test_node_stops_on_request_although_the_database_does_not_record_it(re
 
 
 @pytest.mark.parametrize("code", ["store_full", "store_with_damaged_member"])
-def test_alarm_of_the_database_does_not_prevent_the_stop_of_a_node(rest: Rest, code: str) -> None:
+def test_alarm_of_the_store_does_not_prevent_the_stop_of_a_node(rest: Rest, code: str) -> None:
     answer = unrecorded_stop_response(rest.world.view, 1, (error(code),))
     assert (answer.outcome, [problem.code for problem in answer.warnings]) == ("accepted", ["stop_not_recorded"])
 

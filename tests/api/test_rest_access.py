@@ -96,9 +96,7 @@ async def test_join_needs_no_certificate_but_a_long_request_without_one_is_refus
 
 
 @pytest.mark.slow
-async def test_only_a_few_join_requests_read_the_database_at_a_time(
-    rest: Rest, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_only_a_few_join_requests_read_the_store_at_a_time(rest: Rest, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(executor, "STORE_RETRY_PERIOD_S", 0)  # each request then reads only once
     reads = []
 
@@ -119,7 +117,7 @@ async def test_only_a_few_join_requests_read_the_database_at_a_time(
         await asyncio.gather(*joins, return_exceptions=True)
 
 
-async def test_request_with_very_many_or_long_names_gets_a_short_answer_and_log_line(
+async def test_request_with_very_many_or_long_names_gets_a_short_response_and_log_line(
     rest: Rest, caplog: pytest.LogCaptureFixture
 ) -> None:
     many = ",".join(f'"name{number}": 0' for number in range(4000))

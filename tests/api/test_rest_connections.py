@@ -81,7 +81,7 @@ def test_connections_of_cluster_nodes_are_closed_last_if_there_are_too_many() ->
 
 @pytest.mark.parametrize("listener", ["API", "console"])
 async def test_memory_of_closed_connections_is_freed_without_the_garbage_collector(rest: Rest, listener: str) -> None:
-    """TLS leaves objects that refer to each other. They once filled the memory of a service."""
+    """TLS leaves objects that refer to each other. They once filled the memory of a daemon."""
     tls = patch_socket_leak(ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA_CERT_FILE))
     proxy, paths = ConsoleProxy(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_directory(rest.pki)
     with socket.create_server(("127.0.0.1", 0)) as free:
@@ -118,8 +118,8 @@ def open_files() -> int:
     return sum(1 for _ in Path("/proc/self/fd").iterdir())
 
 
-async def test_server_accepts_only_a_few_of_many_waiting_connections_at_once(rest: Rest) -> None:
-    """TLS needs memory for each connection, even if that ends at once. A flood of connections once used 600 MiB."""
+async def test_server_accepts_only_a_few_of_many_waiting_connections_at_a_time(rest: Rest) -> None:
+    """TLS needs memory for each connection, even if that closes immediately. A flood of them once used 600 MiB."""
     waiting = [socket.socket() for _ in range(100)]
     try:
         for each in waiting:

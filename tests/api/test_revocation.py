@@ -130,10 +130,10 @@ async def test_revocation_never_collides_and_also_ends_access_that_comes_at_the_
     assert "3 certificates and the password" in history
 
 
-async def test_change_that_ends_its_own_access_is_not_denied_if_its_answer_was_lost(rest: Rest) -> None:
+async def test_change_that_ends_its_own_access_is_not_denied_if_its_response_was_lost(rest: Rest) -> None:
     world = rest.world
     context = restrict_context(world.caller_with_key(next(iter(world.view.users))), world)
-    world.store.inject(Fault.LOST_ANSWER, Fault.UNAVAILABLE)  # meanwhile, the replica gets the change
+    world.store.inject(Fault.LOST_ANSWER, Fault.UNAVAILABLE)  # meanwhile, the cache gets the change
     done = await execute(context, lambda view, at: revoke_user(view, "ann", at), new_change_context(world, "ann", ""))
     assert (done.changed, world.view.users) == (True, {})
 
@@ -181,7 +181,7 @@ async def test_viewer_makes_only_so_many_links_in_a_minute(rest: Rest) -> None:
         assert (await root.post("/v1/sign-in-link")).is_success
 
 
-async def test_request_of_a_user_can_watch_the_database(rest: Rest) -> None:
+async def test_request_of_a_user_can_watch_the_store(rest: Rest) -> None:
     world = rest.world
     context = restrict_context(world.caller_with_key(next(iter(world.view.users))), world)
     await world.store.commit((), [Put("watched/old", b"1")])

@@ -169,7 +169,7 @@ def _requests_with(secret: str) -> list[tuple[str, str, dict[str, Any]]]:
     ]
 
 
-async def test_preview_answers_the_same_to_a_right_and_a_wrong_secret(rest: Rest) -> None:
+async def test_preview_responds_the_same_to_a_right_and_a_wrong_secret(rest: Rest) -> None:
     async def previews(secret: str) -> list[tuple[str, object]]:
         found = list[tuple[str, object]]()
         for method, path, body in _requests_with(secret):

@@ -1,4 +1,4 @@
-"""People sign in at the console with a password or a link, and the service checks their session with each request."""
+"""Users sign in at the console with a password or a link, and the daemon checks their session with each request."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class Console:
         self.world, self._directory = world, directory
 
     def client(self, session: str | None = None) -> httpx2.AsyncClient:
-        """Return the console's connection to the service, in the name of a session or without one."""
+        """Return the console's connection to the daemon, in the name of a session or without one."""
         return self._connect("console.sock", {"authorization": f"Bearer {session}"} if session is not None else {})
 
     def root(self) -> httpx2.AsyncClient:
@@ -66,7 +66,7 @@ class Console:
         return str(answer.json()["session"])
 
     async def name_of(self, session: str) -> str:
-        """Return the name that the service knows for a session, or "" if it refuses the session."""
+        """Return the name that the daemon knows for a session, or "" if it refuses the session."""
         async with self.client(session) as http:
             answer = await http.get("/v1/me")
             return str(answer.json()["name"]) if answer.status_code == 200 else ""
@@ -315,8 +315,8 @@ async def test_backup_contains_neither_passwords_nor_sessions(console: Console) 
     assert not found & {"password", "session", "sign-in-link"}
 
 
-async def test_what_the_database_knows_of_a_session_opens_no_session(console: Console) -> None:
-    """An evicted node still has a copy of the database, but no key with which it could make sessions."""
+async def test_what_the_store_knows_of_a_session_opens_no_session(console: Console) -> None:
+    """An evicted node still has a snapshot of the store, but no key with which it could create sessions."""
     await console.set_password("ann")
     await console.session(name="ann", password=PASSWORD)
     (known,) = console.world.view.sessions

@@ -25,7 +25,7 @@ async def test_two_commands_cannot_give_two_databases_one_directory(tmp_path: Pa
 
 
 @pytest.mark.parametrize(("resources", "accepted"), [({"server": {"type": "postgresql"}}, 1), ({}, 6)])
-async def test_files_that_are_applied_at_once_are_checked_against_each_other(
+async def test_files_that_are_applied_concurrently_are_checked_against_each_other(
     tmp_path: Path, resources: dict[str, object], accepted: int
 ) -> None:
     files = (json.dumps({"managed_by": name, "groups": {name: {"resources": resources}}}) for name in "abcdef")
@@ -37,7 +37,7 @@ async def test_files_that_are_applied_at_once_are_checked_against_each_other(
     assert all(one.is_success or "data_directory_in_use" in codes(one) for one in responses)
 
 
-async def test_many_changes_at_once_all_succeed(tmp_path: Path) -> None:
+async def test_many_concurrent_changes_all_succeed(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world:
         await asyncio.gather(*(make_group(world, f"g{number}") for number in range(50)))
         assert len(world.view.groups) == 50

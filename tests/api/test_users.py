@@ -1,4 +1,4 @@
-"""Access over the network depends on the public keys in the database, and not on the names in a certificate."""
+"""Access over the network depends on the public keys in the store, and not on the names in a certificate."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class Network:
     def client(
         self, directory: Path | None, certificate: str = "client.pem", key: str = "client.key"
     ) -> httpx2.AsyncClient:
-        """Return a client with the certificate in that folder, or without a certificate if the folder is None."""
+        """Return a client with the certificate in that directory, or without one if the directory is None."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(self.pki / key_names.NODE_CA_CERT_FILE)
         if directory is not None:
@@ -85,7 +85,7 @@ async def network(tmp_path: Path) -> AsyncIterator[Network]:
 
 
 WITHOUT_ROLE: Final = {"/v1/join": 422, "/v1/witness-join": 422, "/v1/witness-keys": 422, "/v1/witness-log": 422}
-"""Answers of routes that require a token or the key of a request instead of a role. Here, both are missing."""
+"""Responses of routes that require a token or the key of a request instead of a role. Here, both are missing."""
 
 
 async def refused_everywhere(network: Network, http: httpx2.AsyncClient) -> None:
@@ -123,10 +123,10 @@ async def test_certificate_of_a_witness_host_is_refused_by_every_route(network: 
         (key_names.USER_CA_CERT_FILE, key_names.USER_CA_KEY_FILE),
     ],
 )
-async def test_certificate_signed_with_a_stolen_authority_key_is_refused_by_every_route(
+async def test_certificate_signed_with_a_stolen_ca_key_is_refused_by_every_route(
     network: Network, authority: tuple[str, str]
 ) -> None:
-    """An evicted machine keeps the keys of both authorities. The names in its certificates give no access."""
+    """An evicted machine keeps the keys of both CAs. The names in its certificates give no access."""
     stolen, key = network.authority(*authority), pki.generate_key()
     request = pki.create_csr(key, "node1")
     as_node = pki.issue_node_certificate(stolen, request, "node1", ["127.0.0.1"])
@@ -135,7 +135,7 @@ async def test_certificate_signed_with_a_stolen_authority_key_is_refused_by_ever
     await refused_everywhere(network, network.client(write(network.root / "user", as_user, key)))
 
 
-async def test_certificate_of_a_foreign_authority_ends_the_connection(network: Network) -> None:
+async def test_certificate_of_a_foreign_ca_closes_the_connection(network: Network) -> None:
     key = pki.generate_key()
     certificate = pki.issue_user_certificate(
         pki.create_ca("test user authority"), pki.create_csr(key, "eve"), "eve", 4_000_000_000
@@ -257,7 +257,7 @@ async def test_command_over_the_network_renews_a_certificate_that_expires_soon(
         await asyncio.to_thread(fetch)
 
 
-async def test_new_certificate_of_the_site_is_shown_at_once_also_with_another_kind_of_key(network: Network) -> None:
+async def test_new_site_certificate_is_shown_immediately_also_with_another_kind_of_key(network: Network) -> None:
     shown = list[str]()
     with socket.socket() as free:
         free.bind((LATER, 0))

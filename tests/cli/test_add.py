@@ -47,13 +47,13 @@ def resources_of(line: CommandLine, group: str) -> dict[str, dict[str, object]]:
 
 
 def leave_one_node_up(line: CommandLine) -> None:
-    """Only node1 answers here, and every node that is up must say that a new virtual machine is off."""
+    """Only node1 responds here, and every node that is up must say that a new virtual machine is off."""
     for node in (2, 3):
         line.do(line.world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a"))))
 
 
 @pytest.mark.parametrize("template", [one for one in SERVICE_TEMPLATES if one.key != "agent"], ids=lambda one: one.key)
-def test_command_that_the_console_shows_makes_the_same_service(
+def test_command_that_the_console_shows_creates_the_same_service(
     line: CommandLine, template: ServiceTemplate, tmp_path: Path
 ) -> None:
     if template.key == "vm":
@@ -145,7 +145,7 @@ def test_service_that_needs_a_watchdog_or_a_fence_device_gets_a_warning(line: Co
     assert "watchdog" not in line.printed[-1]
 
 
-def test_address_of_another_group_or_of_a_copy_gets_only_a_warning(line: CommandLine) -> None:
+def test_address_of_another_group_or_of_an_instance_gets_only_a_warning(line: CommandLine) -> None:
     line.run("add", "web", "--address", "10.77.9.100/24", "--no-start")
     line.run("add", "shop", "--address", "10.77.9.100/24", "--no-start")
     assert "[value_in_use" in line.printed[-1]
@@ -199,7 +199,7 @@ def test_set_says_if_a_value_counts_only_from_the_next_start(
 REPLICATED = ("--disk", "/dev/vg0/a", "--replicated", "--mount-point", "/srv/a", "--no-start")
 
 
-def test_command_of_the_console_makes_a_service_on_a_replicated_disk_without_a_watchdog(line: CommandLine) -> None:
+def test_console_command_creates_a_service_on_a_replicated_disk_without_a_watchdog(line: CommandLine) -> None:
     answers = {**ANSWERS, "template": "share", "replicated": "yes", "minor": "2"}
     answers |= {"node:node1": "", "node:node2": "never", "node:node3": ""}
 

@@ -48,7 +48,7 @@ def test_values_without_an_effect_are_refused_together_with_missing_ones(line: C
     line.run("resource", "set", "address", "network=eth1", "mode=arp")
 
 
-def test_group_with_copies_takes_only_what_can_be_on_several_nodes(line: CommandLine) -> None:
+def test_cloned_group_takes_only_what_can_be_on_several_nodes(line: CommandLine) -> None:
     line.run("group", "create", "web", "instances=all")
     new = ("resource", "create", "--group", "web", "--type")
     assert "cannot_be_cloned" in line.run(*new, "ip_address", "address", "address=192.0.2.10", status=2)

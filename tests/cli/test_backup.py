@@ -1,4 +1,4 @@
-"""The commands `cluster backup` and `cluster restore`, with a cluster of twins."""
+"""The commands `cluster backup` and `cluster restore`, with a cluster of fakes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from quorate.wire.backup_archive import read_archive
 
 
 @pytest.mark.conformance("DB-07")
-def test_backup_holds_every_key_of_the_database_at_one_revision(line: CommandLine, tmp_path: Path) -> None:
+def test_backup_holds_every_key_of_the_store_at_one_revision(line: CommandLine, tmp_path: Path) -> None:
     line.run("group", "create", "web")
     line.do(line.world.store.commit((), ()))
     told = json.loads(line.run("cluster", "backup", "--to", str(tmp_path), "--reason", "before the change", "--json"))
@@ -87,7 +87,7 @@ def test_backup_check_names_objects_that_no_command_would_create(line: CommandLi
     assert "[fence_agent_form at fence_device/" in told
 
 
-def test_secrets_are_in_a_backup_and_restored_if_a_pass_phrase_is_given(line: CommandLine, tmp_path: Path) -> None:
+def test_secrets_are_in_a_backup_and_restored_if_a_passphrase_is_given(line: CommandLine, tmp_path: Path) -> None:
     path, word, pin = str(tmp_path / "b.tar"), tmp_path / "phrase", tmp_path / "pin"
     word.write_text("correct horse\n")
     pin.write_text("hush\n")

@@ -69,7 +69,7 @@ def test_failed_check_is_shown_with_its_error(cli: CommandLine) -> None:
     view = cli.world.view
     failed = CheckReport(incarnation=view.authority.members[1].record.incarnation, state="failed", problem="no echo")
     cli.do(cli.world.store.commit([], [Put(keys.check_status_key(1, "gateway"), encode(failed))]))
-    cli.run("group", "create", "later")  # its answer comes when the replica has the result
+    cli.run("group", "create", "later")  # its response comes when the cache has the result
     for words in (("node", "check", "list"), ("node", "check", "list", "gateway"), ("explain", "group", "web")):
         assert "no echo" in " ".join(cli.run(*words).split())
     assert "check_fails" in {one["code"] for one in json.loads(cli.run("status", "--json"))["problems"]}

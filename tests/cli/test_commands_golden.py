@@ -168,7 +168,7 @@ def test_every_problem_is_printed_with_code_place_and_remedy(line: CommandLine) 
     assert "is not empty" not in line.run("group", "delete", "web", status=2)
 
 
-def test_all_wrong_property_values_of_a_command_are_reported_at_once(line: CommandLine) -> None:
+def test_all_invalid_property_values_of_a_command_are_reported_together(line: CommandLine) -> None:
     line.run("group", "create", "web")
     shown = line.run(
         "resource", "create", "addr", "--group", "web", "--type", "IP Address", "--set", "prefix_length=long",
@@ -257,8 +257,8 @@ def test_exit_status_is_130_after_an_interrupt(monkeypatch: pytest.MonkeyPatch) 
 
 
 @pytest.mark.conformance("QU-15", "QU-16")
-def test_would_hold_command_answers_for_the_nodes_that_are_given(line: CommandLine) -> None:
-    """The names once got lost on the way to the service, and every answer was `kept`."""
+def test_would_hold_command_reports_for_the_nodes_that_are_given(line: CommandLine) -> None:
+    """The names once got lost on the way to the daemon, and every response was `kept`."""
     assert line.run("quorum", "show", "--without", "node1") == "without node1 the quorum would be kept\n"
     assert line.run("quorum", "show", "--without", "node1", "node2", status=1).endswith("would be lost\n")
     assert "name_unknown" in line.run("quorum", "show", "--without", "quux", status=2)
@@ -266,7 +266,7 @@ def test_would_hold_command_answers_for_the_nodes_that_are_given(line: CommandLi
 
 
 def test_views_of_a_resource_with_a_checkpoint_can_be_read(line: CommandLine) -> None:
-    """The checkpoint was once among the scalar properties of its resource, and no client could read the answer."""
+    """The checkpoint was once among the scalar properties of its resource, and no client could read the response."""
     make_web(line)
     line.run("resource", "checkpoints", "--add", "site", "/srv/site")
     for words in (("resource", "show", "site"), ("resource", "list"), ("group", "show", "web"), ("status",)):

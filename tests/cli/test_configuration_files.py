@@ -199,7 +199,7 @@ def test_every_problem_of_a_wrong_file_is_reported_with_its_line(files: Files) -
     assert files.revision == before
 
 
-def test_a_wrong_mark_hides_no_other_problem_and_another_problem_hides_no_mark(files: Files) -> None:
+def test_invalid_managed_by_label_and_other_problems_do_not_hide_each_other(files: Files) -> None:
     files.apply(WEB)
     wrong = WEB.replace("priority: 100", "prioritty: 1").replace("threshold: 5", "threshold: many")
     told = files.apply(wrong.replace("managed_by: web-team\n", ""), status=2)

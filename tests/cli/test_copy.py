@@ -55,7 +55,7 @@ def write(root: Path) -> Path:
     return write_backup(path, archive.manifest, archive.archive)
 
 
-def test_show_copy_shows_the_last_known_state_of_the_cluster_and_its_time(tmp_path: Path) -> None:
+def test_show_snapshot_shows_the_last_known_state_of_the_cluster_and_its_time(tmp_path: Path) -> None:
     path = write(tmp_path)
     shown = run(tmp_path)
     for words in ("revision 9, read by node1 at 2026-01-01", "days; later changes are", "node1, epoch 4", "web"):
@@ -70,7 +70,7 @@ def test_show_copy_shows_the_last_known_state_of_the_cluster_and_its_time(tmp_pa
     assert json.loads(run(tmp_path / "other", "--file", str(path), "--json"))["revision"] == 9
 
 
-def test_show_copy_fails_if_the_copy_is_missing_or_damaged(tmp_path: Path) -> None:
+def test_show_snapshot_fails_if_the_snapshot_is_missing_or_corrupt(tmp_path: Path) -> None:
     assert "[snapshot_missing" in run(tmp_path, status=2)
     path = write(tmp_path)
     data = bytearray(path.read_bytes())
@@ -81,7 +81,7 @@ def test_show_copy_fails_if_the_copy_is_missing_or_damaged(tmp_path: Path) -> No
     assert "backup_damaged" in run(tmp_path, "--json", status=2)
 
 
-def test_show_copy_refuses_a_copy_with_an_invalid_time(tmp_path: Path) -> None:
+def test_show_snapshot_refuses_a_snapshot_with_an_invalid_time(tmp_path: Path) -> None:
     backup = read_archive(write(tmp_path).read_bytes(), "it")
     for at in ("soon", "2026-01-01"):
         changed = write_archive(replace(backup.manifest, at=at), serialize_entries(backup.entries))

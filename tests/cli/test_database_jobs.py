@@ -1,4 +1,4 @@
-"""The commands for backups and restores, with a node whose database gives prepared answers."""
+"""The commands for backups and restores, with a node whose database gives prepared responses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`quorate events`: its lines, and its end without a service. `tests/client` has the tests of a lost connection."""
+"""`quorate events`: its lines, and its exit without a daemon. `tests/client` has the tests of a lost connection."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from quorate.schema.events import Event
 
 
 @pytest.mark.parametrize("words", [["events"], ["events", "--follow"]])
-def test_a_service_that_was_never_reached_is_not_waited_for(tmp_path: Path, words: list[str]) -> None:
+def test_a_daemon_that_was_never_reached_is_not_waited_for(tmp_path: Path, words: list[str]) -> None:
     result = CliRunner().invoke(main, [*words, "--endpoint", f"unix:{tmp_path}/none.sock"])
     assert result.exit_code == ExitStatus.NO_CLUSTER, result.output
 

@@ -93,7 +93,7 @@ def test_verb_of_another_program_gets_the_right_command_as_a_suggestion(typed: s
         ("resource set server stop_failure_action=x", "one of these values: hold, end, fence"),
     ],
 )
-def test_near_miss_is_answered_with_the_right_words(line: CommandLine, typed: str, said: str) -> None:
+def test_near_miss_gets_the_right_words_as_a_suggestion(line: CommandLine, typed: str, said: str) -> None:
     line.run("add", "shop", "--program", "/bin/true", "user=root", "--no-start")
     assert said in line.run(*typed.split(), status=2)
 

@@ -43,7 +43,7 @@ def set_secrets(line: CommandLine, directory: Path) -> None:
 
 
 async def run_in_host(line: CommandLine, secret_keys: SecretKeys | None, state: ReportedState) -> QuietHost:
-    """Bring the resource online in a host until it reports this state. Log its messages as the service does."""
+    """Bring the resource online in a host until it reports this state. Log its messages as the daemon does."""
     (known,) = line.world.view.resources.values()
     host, kind, command = QuietHost(secret_keys), find_type(known.record.type), build_open_message(known.record)
     instance = Instance(command, kind, resolve_properties(kind.manifest, command.properties, command.secrets), host)

@@ -1,4 +1,4 @@
-"""The commands `quorate replica`, with replicas that carry out each request at once."""
+"""The commands `quorate replica`, with replicas that execute each request immediately."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ class ObedientDatabase(DatabaseGroup):
 
     done: tuple[str, ...] = ()
     stall = ""
-    """What a replica reports after it has carried out a request."""
+    """What a replica reports after it has executed a request."""
     copy_problem = ""
-    """Why a new copy fails."""
+    """Why a new base backup fails."""
     hangs_at = ""
     """The step that never ends."""
     interrupts = False
@@ -80,7 +80,7 @@ def test_one_replica_is_restarted_or_rebuilt(line: CommandLine, database: Obedie
     assert database.done == ("restart 2", "rebuild 3")
 
 
-def test_restart_takes_each_replica_and_then_moves_the_primary(line: CommandLine, database: ObedientDatabase) -> None:
+def test_restart_takes_each_replica_and_then_does_a_switchover(line: CommandLine, database: ObedientDatabase) -> None:
     line.run("resource", "set", "server", "asynchronous_nodes=node3")
     line.do(database.details(3, pending=("max_connections",)))  # it can lower this only after the primary
     assert "restarted on all nodes" in line.run("replica", "restart", "db")
@@ -93,7 +93,7 @@ def test_restart_ends_at_the_first_replica_that_does_not_return(line: CommandLin
     assert database.done == ("restart 2",)
 
 
-def test_restart_is_refused_while_a_replica_gets_its_copy(line: CommandLine, database: ObedientDatabase) -> None:
+def test_restart_is_refused_while_a_replica_gets_its_base_backup(line: CommandLine, database: ObedientDatabase) -> None:
     line.do(database.reports(3, complete=False))
     assert "on node3 is being resynced" in line.run("replica", "restart", "db", status=2)
     assert not database.done
@@ -136,7 +136,7 @@ def test_unfinished_restart_says_what_goes_on_and_what_remains(
     assert "then run: quorate replica restart db --node node3 --wait; then run: quorate group move db --wait" in shown
 
 
-def test_failed_rebuild_and_its_repetition_say_why_the_copy_fails(
+def test_failed_rebuild_and_its_repetition_say_why_the_base_backup_fails(
     line: CommandLine, database: ObedientDatabase
 ) -> None:
     database.copy_problem = "no room"
@@ -160,7 +160,7 @@ def test_move_warns_of_the_problem_of_the_primary_and_of_commits_that_will_wait(
     line.run("resource", "set", "server", "required_standbys=1")
     line.do(database.details(3, stall="it is paused"))
     line.run("group", "move", "db", "--dry-run")
-    assert "commits" not in line.printed[-1]  # the former primary will follow
+    assert "commits" not in line.printed[-1]  # the previous primary will follow
     line.run("resource", "set", "server", "asynchronous_nodes=node1")
     line.do(database.reports(1, problem="a move would lose the logical slots shop"))
     for option, words in (("--dry-run", "commits then wait"), ("--wait", "commits in group db will wait")):
@@ -169,7 +169,7 @@ def test_move_warns_of_the_problem_of_the_primary_and_of_commits_that_will_wait(
         assert "would lose the logical slots shop" in line.printed[-1]
 
 
-def test_start_fails_at_once_if_the_first_data_cannot_be_created(line: CommandLine) -> None:
+def test_start_fails_immediately_if_the_first_data_cannot_be_created(line: CommandLine) -> None:
     line.run("add", "db", "--postgresql", "--no-start")
     line.do(line.world.assign("db", 1))
     line.run("group", "start", "db")

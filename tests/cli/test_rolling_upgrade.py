@@ -50,7 +50,7 @@ def test_upgrade_of_no_node_or_an_unknown_node_is_refused_with_the_right_command
 
 def test_upgrade_that_stops_early_does_not_name_the_whole_limit(line: CommandLine) -> None:
     async def refuse() -> None:
-        """Answer the request as a node that keeps its version."""
+        """Respond to the request as a node that keeps its version."""
         while not (request := pending_upgrade(line.world.view, 1)):
             await line.world.events.wait_for_change()
         await line.world.put(

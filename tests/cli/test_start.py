@@ -113,14 +113,14 @@ def test_control_characters_in_texts_of_resources_stay_harmless(line: CommandLin
     assert b"\x1b]" not in shown
 
 
-def test_status_command_works_if_the_service_refuses_to_make_text(
+def test_status_command_works_if_the_daemon_refuses_to_render_text(
     line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(text_views, "MAX_TEXT_LIST_OBJECTS", 0)
     assert run(line, START, "group list") == (0, line.run("group", "list").encode(), b"")
 
 
-def test_status_command_without_a_service_says_that_none_runs(line: CommandLine, tmp_path: Path) -> None:
+def test_status_command_without_a_daemon_says_that_none_runs(line: CommandLine, tmp_path: Path) -> None:
     status, shown, problems = run(line, START, "status", QUORATE_ROOT=str(tmp_path))
     assert (status, shown) == (4, b"")
     assert b"no_cluster_here" in problems

@@ -50,8 +50,8 @@ class Pauses:
 
 
 @pytest.mark.parametrize("left_over", [False, True])
-def test_command_waits_until_the_service_of_a_starting_node_listens(file_paths: FilePaths, left_over: bool) -> None:
-    if left_over:  # the socket file of a service that was killed: nothing listens there
+def test_command_waits_until_the_daemon_of_a_starting_node_listens(file_paths: FilePaths, left_over: bool) -> None:
+    if left_over:  # the socket file of a daemon that was killed: nothing listens there
         file_paths.daemon_socket.touch()
     pauses = Pauses(file_paths, 3)
     with running_node(file_paths), pauses.socket:
@@ -61,7 +61,7 @@ def test_command_waits_until_the_service_of_a_starting_node_listens(file_paths: 
     assert pauses.count == 3, "one that listens is not waited for"
 
 
-def test_command_does_not_wait_if_no_node_runs_and_gives_up_after_the_time_limit(file_paths: FilePaths) -> None:
+def test_command_does_not_wait_if_no_node_runs_and_gives_up_after_the_timeout(file_paths: FilePaths) -> None:
     pauses = Pauses(file_paths, -1)
     wait_for_daemon(file_paths, pause=pauses)
     file_paths.sentinel_lock.touch()
@@ -88,7 +88,7 @@ def test_command_for_another_endpoint_does_not_use_the_local_socket(
 
 
 @pytest.mark.parametrize("left_over", [False, True], ids=["stopped", "killed"])
-def test_command_on_a_node_without_a_service_says_what_to_do(file_paths: FilePaths, left_over: bool) -> None:
+def test_command_on_a_node_without_a_daemon_says_what_to_do(file_paths: FilePaths, left_over: bool) -> None:
     file_paths.state.mkdir(parents=True)
     file_paths.identity.touch()
     if left_over:

@@ -1,4 +1,4 @@
-"""A command that waits does not report success too early, even if the network fails or the replica is old."""
+"""A command that waits does not report success too early, even if the network fails or the cache is stale."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def test_timeout_or_other_error_does_not_show_that_a_remote_node_has_stopped() -
     assert not error_proves_stopped(after(ValueError(), Unavailable), here=False)
 
 
-def test_cluster_stop_names_nodes_that_are_still_up_when_the_answering_node_ends(line: CommandLine) -> None:
+def test_cluster_stop_names_nodes_that_are_still_up_when_the_responding_node_exits(line: CommandLine) -> None:
     world = line.world
 
     async def end_but_for_node3() -> None:
@@ -41,7 +41,7 @@ def test_cluster_stop_names_nodes_that_are_still_up_when_the_answering_node_ends
             for n in (1, 2)
         ]
         await world.put(*left)
-        world.events.close()  # as the service of this node does when it ends
+        world.events.close()  # as the daemon of this node does when it exits
 
     ending = asyncio.run_coroutine_threadsafe(end_but_for_node3(), line.loop)
     told = line.run("cluster", "stop", "--wait", status=3)
@@ -50,10 +50,10 @@ def test_cluster_stop_names_nodes_that_are_still_up_when_the_answering_node_ends
     assert "node1" not in told
 
 
-def test_wait_does_not_report_success_from_a_replica_without_the_change(
+def test_wait_does_not_report_success_from_a_cache_without_the_change(
     line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """In the old replica the desired state is still offline, so the group seems to be in its desired state."""
+    """In the stale cache the desired state is still offline, so the group seems to be in its desired state."""
     monkeypatch.setattr("quorate.control.execution.executor.CACHE_CATCH_UP_TIMEOUT_S", 0.01)
     line.run("group", "create", "web")
     words = ("--group", "web", "--type", "generic_application", "--set", "command_line=x", "--set", "user=root")

@@ -1,4 +1,4 @@
-"""The support archive has the states, facts and logs of the nodes, but none of their secrets."""
+"""The support archive has the states, status records and logs of the nodes, but none of their secrets."""
 
 from __future__ import annotations
 

@@ -122,7 +122,7 @@ def test_token_is_outdated_after_the_shared_keys_were_replaced(line: CommandLine
 
 
 def test_repeated_request_to_join_gets_no_keys_that_were_made_after_the_token(line: CommandLine) -> None:
-    """The node that answered the request knows it, and may have been evicted since. The answer contains all keys."""
+    """The node that handled the request knows it, and may have been evicted since. The response contains all keys."""
     secret = decode_token(line.run("token", "create", "--quiet").strip()).secret.hex()
     key, world = token_key(secret), line.world
     request = EnrolmentRequest(

@@ -93,7 +93,7 @@ async def person_at(socket: Path, columns: int = 80, lines: int = 24) -> AsyncIt
 @asynccontextmanager
 async def person(line: CommandLine, columns: int = 80, lines: int = 24) -> AsyncIterator[Person]:
     async with person_at(line.root / "run/quorate/service.sock", columns, lines) as made:
-        await made.sees("Live from node1", "web", "at risk")  # the last answer, after which no line moves any more
+        await made.sees("Live from node1", "web", "at risk")  # the last response, after which no line moves any more
         yield made
 
 

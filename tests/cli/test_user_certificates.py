@@ -1,4 +1,4 @@
-"""The commands for certificates of users, with a cluster of twins."""
+"""The commands for certificates of users, with a cluster of fakes."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def problems(line: CommandLine) -> list[dict[str, str]]:
 
 def give_proposed(line: CommandLine, remedy: str, tmp_path: Path) -> None:
     """Run the first command that a remedy proposes."""
-    shutil.rmtree(tmp_path / "alpha-ann")  # as `user certificate` says: copy the folder, then delete it
+    shutil.rmtree(tmp_path / "alpha-ann")  # as `user certificate` says: copy the directory, then delete it
     _, _, command = remedy.partition(": quorate ")
     line.run(*shlex.split(command.partition(";")[0]))
 

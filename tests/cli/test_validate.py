@@ -18,7 +18,7 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.node.config.paths import FilePaths
 
 
-def test_machine_that_does_not_answer_fails_the_validation_and_is_named(tmp_path: Path) -> None:
+def test_machine_that_does_not_respond_fails_the_validation_and_is_named(tmp_path: Path) -> None:
     page = tmp_path / "report.html"
     words = (
         "validate",
@@ -64,7 +64,7 @@ def test_running_cluster_is_checked_without_names(tmp_path: Path) -> None:
 def test_machine_that_wants_to_join_must_see_the_same_shared_directory_as_the_node(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A relative path leads to another folder on the new machine, because it begins elsewhere."""
+    """A relative path leads to another directory on the new machine, because it begins elsewhere."""
     here, there, shared = tmp_path / "node", tmp_path / "new", tmp_path / "shared"
     for directory in (here / "local", there / "local", shared):
         directory.mkdir(parents=True)

@@ -72,7 +72,7 @@ def test_wrong_usage_is_json_if_the_json_option_is_given(words: str, code: str) 
     assert problem["remedy"]
 
 
-def test_misspelt_command_or_option_is_answered_with_the_most_similar_name() -> None:
+def test_misspelled_command_or_option_gets_the_most_similar_name_as_a_suggestion() -> None:
     def shown(*words: str) -> str:
         return CliRunner().invoke(main, words).stderr
 
@@ -85,7 +85,7 @@ def test_misspelt_command_or_option_is_answered_with_the_most_similar_name() -> 
     assert "did you mean --dry-run?" in shown("group", "start", "web", "--dry-rn")
 
 
-def test_all_wrong_pairs_of_an_option_are_reported_at_once() -> None:
+def test_all_invalid_pairs_of_an_option_are_reported_together() -> None:
     words = ("cluster", "create", "a", "--node-name", "n", "--port", "x", "--port", "y")
     assert CliRunner().invoke(main, words).stderr.count("[pair_form]") == 2
 

@@ -130,7 +130,7 @@ def test_node_that_cannot_change_anything_now_is_left_for_another_one(nodes: Two
         assert cluster.fetch(WhoAmI, "me").node == "node2"
 
 
-def test_change_is_made_only_once_although_its_answer_was_lost(nodes: TwoNodes) -> None:
+def test_change_is_made_only_once_although_its_response_was_lost(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.drop_next_answer)
         answer = cluster.change("POST", "groups", body=NewGroup(name="more"), reason="once").response
@@ -146,7 +146,7 @@ def test_program_can_change_the_cluster_after_the_clock_of_the_node_was_set(node
         assert cluster.change("POST", "groups", body=NewGroup(name="more")).response.changed
 
 
-def test_request_that_cannot_be_repeated_is_reported_if_its_answer_was_lost(nodes: TwoNodes) -> None:
+def test_request_that_cannot_be_repeated_is_reported_if_its_response_was_lost(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.drop_next_answer)
         with pytest.raises(OutcomeUnknown) as caught:
@@ -154,7 +154,7 @@ def test_request_that_cannot_be_repeated_is_reported_if_its_answer_was_lost(node
         assert caught.value.problems[0].remedy == "check whether the change was made; if not, send the request again"
 
 
-def test_lost_cluster_is_reported_when_the_patience_is_over(nodes: TwoNodes) -> None:
+def test_lost_cluster_is_reported_when_the_retry_period_is_over(nodes: TwoNodes) -> None:
     with open_cluster("alpha", retry_for_s=0.1) as cluster:
         for proxy in nodes.proxies:
             nodes.call(proxy.cut)

@@ -44,7 +44,7 @@ def profile(cluster: str, *endpoints: str) -> ClientContext:
     return made
 
 
-def test_expired_certificate_is_named_as_the_reason_why_no_node_answers() -> None:
+def test_expired_certificate_is_named_as_the_reason_why_no_node_responds() -> None:
     def code(valid_for_s: int) -> str:
         expires_s = int(dt.datetime.now(dt.UTC).timestamp()) + valid_for_s
         signed = pki.issue_user_certificate(
@@ -105,7 +105,7 @@ def test_damaged_profile_is_reported_with_its_file_name() -> None:
         load_contexts()
 
 
-def test_damaged_profile_does_not_stop_commands_that_use_the_local_service(root: Path) -> None:
+def test_corrupt_context_does_not_stop_commands_that_use_the_local_daemon(root: Path) -> None:
     profile("alpha", "https://10.0.0.1:7400")
     (contexts_directory() / "alpha/profile.json").write_text("{")
     (root / "run/quorate").mkdir(parents=True)
@@ -115,7 +115,7 @@ def test_damaged_profile_does_not_stop_commands_that_use_the_local_service(root:
 
 @pytest.fixture
 def answering(tmp_path: Path) -> Iterator[Callable[[bytes], str]]:
-    """A server that answers the first request with status 200 and the second one with the given bytes."""
+    """A server that responds to the first request with status 200 and to the second with the given bytes."""
     threads: list[threading.Thread] = []
 
     def serve(answer: bytes) -> str:
@@ -126,7 +126,7 @@ def answering(tmp_path: Path) -> Iterator[Callable[[bytes], str]]:
 
         def work() -> None:
             with listener, listener.accept()[0] as connection:
-                path.unlink()  # as a service that ends
+                path.unlink()  # as a daemon that exits
                 connection.recv(65536)
                 connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}")
                 connection.recv(65536)
@@ -170,12 +170,12 @@ def test_event_is_read_completely_if_its_text_has_line_separators(answering: Cal
         assert list(cluster.watch(reconnects=False)) == [event]
 
 
-def test_event_that_cannot_be_decoded_is_reported_as_an_unexpected_answer(answering: Callable[[bytes], str]) -> None:
+def test_event_that_cannot_be_decoded_is_reported_as_an_unexpected_response(answering: Callable[[bytes], str]) -> None:
     with open_cluster(answering(b"HTTP/1.1 200 OK\r\n\r\ndata: no event\n")) as cluster, pytest.raises(Unavailable):
         list(cluster.watch())
 
 
-def test_lost_answer_to_a_query_is_reported_as_no_connection(answering: Callable[[bytes], str]) -> None:
+def test_lost_response_to_a_query_is_reported_as_no_connection(answering: Callable[[bytes], str]) -> None:
     with open_cluster(answering(b""), retry_for_s=0) as cluster, pytest.raises(NoConnection):
         cluster.fetch(WhoAmI, "me")
 
@@ -202,7 +202,7 @@ def test_connection_that_the_server_resets_before_tls_begins_is_closed() -> None
         (gzip.compress(bytes(1 << 26), 1), "gzip", Unavailable),
     ],
 )
-def test_answer_of_an_unknown_server_cannot_fill_the_memory(
+def test_response_of_an_unknown_server_cannot_fill_the_memory(
     body: bytes, encoding: str, problem: type[Exception]
 ) -> None:
     head = f"HTTP/1.1 200 OK\r\nContent-Encoding: {encoding}\r\nContent-Length: {len(body)}\r\n\r\n".encode()

@@ -1,4 +1,4 @@
-"""The file system of a quorum disk is mounted only by the present claim, however the former claim has ended.
+"""The file system of a quorum disk is mounted only by the current claim, however the previous one has ended.
 
 A SCSI target in user space provides the reservations. The kernel provides the file system. Each node has its own loop
 device, and so its own cache of the disk.
@@ -196,7 +196,7 @@ async def test_slow_mount_succeeds_and_the_claim_is_renewed_meanwhile(target: Ta
     one, two = Node(target, devices[0], 1.0, SlowFileSystem(devices[0], replayed.wait)), Node(target, devices[1])
     claiming = asyncio.create_task(one.claim())
     seen = set[object]()
-    while len(seen) < 8 and not claiming.done():  # more renewals than fit into the usual time limit
+    while len(seen) < 8 and not claiming.done():  # more renewals than fit into the usual timeout
         seen.add((await two.disk.evidence()).claim)
         await asyncio.sleep(0.05)
     replayed.set()

@@ -48,7 +48,7 @@ async def write_once(store: EtcdStore, key: str) -> None:
         except (StoreUnavailable, CommitOutcomeUnknown):
             await asyncio.sleep(0.02)
         else:
-            return  # written now, or by an attempt whose answer was lost
+            return  # written now, or by an attempt whose response was lost
 
 
 async def fill(store: EtcdStore) -> None:
@@ -142,7 +142,7 @@ async def test_watch_leaves_a_member_as_soon_as_its_node_is_silent(three: EtcdMe
         three.resume("a")
 
 
-async def test_writes_use_another_member_after_a_write_without_an_answer(three: EtcdMembers) -> None:
+async def test_writes_use_another_member_after_a_write_without_a_response(three: EtcdMembers) -> None:
     own = next(name for name in three.names if name != three.leader())
     async with asyncio.timeout(RETRY_FOR_S), EtcdClient(three.client_urls(own)) as etcd_client:
         store = EtcdStore(etcd_client)
@@ -154,7 +154,7 @@ async def test_writes_use_another_member_after_a_write_without_an_answer(three: 
 
 
 @pytest.mark.conformance("DB-03", "QU-01")
-async def test_database_without_a_majority_refuses_reads_and_writes(three: EtcdMembers) -> None:
+async def test_store_without_a_majority_refuses_reads_and_writes(three: EtcdMembers) -> None:
     survivor = three.leader()
     for name in [name for name in three.names if name != survivor]:
         three.kill(name)
@@ -167,7 +167,7 @@ async def test_database_without_a_majority_refuses_reads_and_writes(three: EtcdM
             await store.commit([], [Put("/k", b"")])
 
 
-async def test_another_member_answers_requests_that_a_learner_refuses(tmp_path: Path) -> None:
+async def test_another_member_serves_requests_that_a_learner_refuses(tmp_path: Path) -> None:
     with running_members(tmp_path, ["a"]) as members:
         async with asyncio.timeout(RETRY_FOR_S), EtcdClient([members.client_url("a")]) as etcd_client:
             unborn = await etcd_client.add_member(["http://127.0.0.1:1"], learner=True)
@@ -186,7 +186,7 @@ async def test_another_member_answers_requests_that_a_learner_refuses(tmp_path: 
             assert {member.name for member in await etcd_client.members()} == {"a", "b"}
 
 
-async def test_full_database_raises_an_alarm_and_accepts_writes_after_a_cleanup(tmp_path: Path) -> None:
+async def test_full_store_raises_an_alarm_and_accepts_writes_after_a_cleanup(tmp_path: Path) -> None:
     with running_members(tmp_path, ["a"], quota_bytes=2 * 1024**2) as members:
         url = members.client_url("a")
         async with asyncio.timeout(RETRY_FOR_S), EtcdClient([url]) as etcd_client:
@@ -204,7 +204,7 @@ async def test_full_database_raises_an_alarm_and_accepts_writes_after_a_cleanup(
             await store.commit([], [Put("/k", b"again")])
 
 
-async def test_database_accepts_only_clients_with_a_certificate(tmp_path: Path) -> None:
+async def test_store_accepts_only_clients_with_a_certificate(tmp_path: Path) -> None:
     tls = certificates(tmp_path)
     with running_members(tmp_path, ["a", "b", "c"], tls=tls) as members:
         async with (

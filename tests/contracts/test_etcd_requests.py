@@ -103,7 +103,9 @@ async def test_request_is_reported_as_not_sent_only_if_no_connection_was_made(tm
     async with http2_server(answer) as url:
         assert type(await put(url)) is NoResponse
         assert requests == [1]
-        async with EtcdClient([url.replace("http:", "https:")], tls=tls) as etcd_client:  # the server never answers TLS
+        async with EtcdClient(
+            [url.replace("http:", "https:")], tls=tls
+        ) as etcd_client:  # the server never responds to TLS
             with pytest.raises(NotSent):
                 await etcd_client.txn(PUT, timeout_s=RETRY_FOR_S, repeatable=False)
         assert requests == [1]
@@ -121,7 +123,7 @@ async def test_request_is_reported_as_not_sent_only_if_no_connection_was_made(tm
         b"HTTP/1.1 400 Bad Request\r\n\r\n",
     ],
 )
-async def test_answer_that_does_not_come_from_etcd_proves_nothing(frames: bytes) -> None:
+async def test_response_that_does_not_come_from_etcd_proves_nothing(frames: bytes) -> None:
     def answer(_: int) -> bytes:
         if frames.startswith(b"HTTP"):  # this looks like the beginning of a long frame, so only the limit ends the wait
             asyncio.get_running_loop().call_later(0.05, leap, RETRY_FOR_S)
@@ -138,7 +140,7 @@ async def test_refusal_has_the_code_and_the_text_of_etcd() -> None:
     assert (refused.code, refused.message) == (14, "etcdserver: no leader!")
 
 
-async def test_answer_may_be_split_into_frames_as_the_server_likes() -> None:
+async def test_response_may_be_split_into_frames_as_the_server_likes() -> None:
     def answer(stream: int) -> bytes:
         block, ok = encode_headers([("grpc-status", "0")]), encode_headers([(":status", "200")])
         content = encode(StatusResponse(leader=stream))
@@ -232,7 +234,7 @@ async def test_failure_or_a_long_pause_closes_the_unused_connections(monkeypatch
 
 
 @pytest.mark.parametrize(("wait_s", "next_stream"), [(RETRY_FOR_S, 5), (-1.0, 1)])
-async def test_connection_is_used_again_if_its_answer_comes_soon_after_the_caller_gave_up(
+async def test_connection_is_reused_if_its_response_comes_soon_after_the_caller_gave_up(
     monkeypatch: pytest.MonkeyPatch, wait_s: float, next_stream: int
 ) -> None:
     monkeypatch.setattr("quorate.adapters.etcd.connections.LATE_RESPONSE_GRACE_S", wait_s)
@@ -254,7 +256,7 @@ async def test_connection_is_used_again_if_its_answer_comes_soon_after_the_calle
 
 @pytest.mark.etcd
 async def test_member_without_a_leader_refuses_watches_on_one_connection(tmp_path: Path) -> None:
-    """After each refusal, etcd resets the stream. A new connection for each attempt took half of the services' time."""
+    """After each refusal, etcd resets the stream. A new connection for each attempt took half of the daemons' time."""
     with running_members(tmp_path, ["a", "b"]) as members:
         members.kill("b")
         url = members.client_url("a")
@@ -272,7 +274,7 @@ async def test_member_without_a_leader_refuses_watches_on_one_connection(tmp_pat
 @pytest.mark.slow
 @pytest.mark.usefixtures("in_virtual_time")
 @pytest.mark.parametrize("repeatable", [False, True])
-async def test_database_that_fails_for_long_is_asked_less_often_until_it_answers(*, repeatable: bool) -> None:
+async def test_store_that_fails_for_long_is_queried_less_often_until_it_responds(*, repeatable: bool) -> None:
     asked, works = list[int](), False
 
     def answer(stream: int) -> bytes:
@@ -299,7 +301,7 @@ async def test_database_that_fails_for_long_is_asked_less_often_until_it_answers
 
 
 async def test_next_caller_continues_the_handshake_of_one_that_gave_up(tmp_path: Path) -> None:
-    """24 nodes on two cores did nothing but begin handshakes, so no member of the database finished one."""
+    """24 nodes on two cores did nothing but begin handshakes, so no etcd member finished one."""
     files, server_tls = certificates(tmp_path), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     server_tls.load_cert_chain(files.certificate, files.key)
     with (
@@ -324,7 +326,7 @@ async def test_next_caller_continues_the_handshake_of_one_that_gave_up(tmp_path:
 
 
 async def test_node_can_fall_silent_at_the_moment_when_its_watch_runs_out_of_time() -> None:
-    """On an overloaded node, this ended the service."""
+    """On an overloaded node, this crashed the daemon."""
     loop, other = asyncio.get_running_loop(), "http://127.0.0.1:1"
     used = asyncio.Event()
 
@@ -397,7 +399,7 @@ async def test_fields_have_the_numbers_of_etcd(member: EtcdMembers, etcd_client:
 
 
 @pytest.mark.etcd
-async def test_small_requests_do_not_wait_for_a_large_answer(etcd_client: EtcdClient) -> None:
+async def test_small_requests_do_not_wait_for_a_large_response(etcd_client: EtcdClient) -> None:
     for number in range(20):
         large = TxnRequest(success=(RequestOp(request_put=PutRequest(b"/large/%d" % number, bytes(1 << 20))),))
         await etcd_client.txn(large, timeout_s=RETRY_FOR_S, repeatable=False)

@@ -1,4 +1,4 @@
-"""The position of a watch after each message, what errors of etcd prove, and the faults that the twin can simulate."""
+"""The position of a watch after each message, what errors of etcd prove, and the faults that the fake can simulate."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ def test_error_of_etcd_shows_if_the_request_was_certainly_not_executed(code: int
     assert not refused.is_final
 
 
-def test_unsent_request_was_not_executed_but_a_missing_answer_proves_nothing() -> None:
+def test_unsent_request_was_not_executed_but_a_missing_response_proves_nothing() -> None:
     assert NotSent().proves_not_executed
     assert not NoResponse().proves_not_executed
     assert Refused(8, "etcdserver: mvcc: database space exceeded").alarm == "NOSPACE"
@@ -123,7 +123,7 @@ def test_unsent_request_was_not_executed_but_a_missing_answer_proves_nothing() -
     assert Refused(3, "etcdserver: request is too large").is_bad_request
 
 
-async def test_database_fake_simulates_the_injected_faults() -> None:
+async def test_store_fake_simulates_the_injected_faults() -> None:
     store = MemoryStore()
     client = store.client("n1")
     client.inject(Fault.NEVER_EXECUTED, Fault.UNAVAILABLE, Fault.LATE_ANSWER, Fault.ALARM_AFTER_EXECUTION)
@@ -162,7 +162,7 @@ async def test_fault_script_sees_each_call_of_the_fake_and_chooses_its_fault() -
     assert (await client.read(keys=["/k"])).items[0].mod_revision == 2
 
 
-async def test_database_fake_refuses_writes_on_an_alarm_and_all_calls_when_unavailable() -> None:
+async def test_store_fake_refuses_writes_on_an_alarm_and_all_calls_when_unavailable() -> None:
     store = MemoryStore()
     client = store.client()
     store.alarm = "NOSPACE"

@@ -1,4 +1,4 @@
-"""The guarantees for calls of fence agents, tested with the twin and with real programs."""
+"""The guarantees for calls of fence agents, tested with the fake and with real programs."""
 
 from __future__ import annotations
 

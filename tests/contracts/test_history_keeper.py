@@ -1,4 +1,4 @@
-"""Old history of a real etcd is deleted when nobody can need it. Wasted space and a full database are reported."""
+"""Old history of a real etcd is deleted when nobody can need it. Wasted space and a full store are reported."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_quorum_resource_with_damaged_data_is_set_again_and_not_rebuilt_as_a_nod
     assert "rebuild-member" not in remedy
 
 
-def test_database_file_is_wasteful_only_if_it_is_large_and_mostly_empty() -> None:
+def test_store_file_is_wasteful_only_if_it_is_large_and_mostly_empty() -> None:
     assert not needs_defragmentation(StatusResponse(dbSize=60 * MIB, dbSizeInUse=1 * MIB))
     assert not needs_defragmentation(StatusResponse(dbSize=300 * MIB, dbSizeInUse=200 * MIB))
     assert needs_defragmentation(StatusResponse(dbSize=300 * MIB, dbSizeInUse=20 * MIB))
@@ -95,7 +95,7 @@ async def test_only_the_coordinator_deletes_history_and_the_newest_values_stay(e
 
 
 @pytest.mark.etcd
-async def test_full_database_accepts_changes_again_although_its_member_is_the_leader(
+async def test_full_store_accepts_changes_again_although_its_member_is_the_leader(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorate.node.tasks.compaction.DEFRAG_THRESHOLD_BYTES", MIB)

@@ -1,4 +1,4 @@
-"""The guarantees of every light witness: twin, folder, bucket, container (design §3, decisions 0035 and 0036)."""
+"""The guarantees of every light witness: fake, directory, bucket, container (design §3, decisions 0035 and 0036)."""
 
 from __future__ import annotations
 
@@ -136,7 +136,7 @@ async def test_unreachable_light_witness_is_reported_as_lost(world: World) -> No
         await way.swap(record(1, HOLDER_EITHER_NODE), record(2, 1))
 
 
-async def test_node_that_got_no_answer_can_read_that_its_record_was_written() -> None:
+async def test_node_that_got_no_response_can_read_that_its_record_was_written() -> None:
     fake = MemoryWitness(record=record(1, HOLDER_EITHER_NODE), lose_answers={1})
     with pytest.raises(WitnessLost):
         await fake.access_for(1).swap(record(1, HOLDER_EITHER_NODE), record(2, 1, "mine"))

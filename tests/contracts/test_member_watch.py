@@ -42,12 +42,12 @@ async def fill(url: str, value: bytes) -> None:
 
 
 async def no_copy() -> bool:
-    """Return False: there is no copy of the database."""
+    """Return False: there is no snapshot of the store."""
     return False
 
 
 async def listed(_: str) -> bool:
-    """Return True: the database has this member."""
+    """Return True: etcd has this member."""
     return True
 
 
@@ -114,7 +114,7 @@ async def test_older_member_is_stopped_only_if_it_has_no_leader_at_that_moment(
     tmp_path: Path, *, has_leader: bool
 ) -> None:
     """A member was stopped just after it had elected a leader. The node with newer data did not start its member
-    either, because the database lacked its changes. So no majority was left.
+    either, because the store lacked its changes. So no majority was left.
     """
     with running_members(tmp_path, ["one"]) as members:
         (own,) = members.client_urls("one")
@@ -148,7 +148,7 @@ async def test_working_member_is_asked_less_often_while_nothing_changes(world: N
             )
 
             async def is_asked() -> bool:
-                """Check once. Each answer of the member, except the first one, causes a message to the sentinel."""
+                """Check once. Each response of the member, except the first one, causes a message to the sentinel."""
                 context.sent.clear()
                 context.cache_updated_at = boot_time_s() + 3600.0  # the watch works, however slow this test is
                 await watch.check()

@@ -1,4 +1,4 @@
-"""Light witnesses in object stores: unsuitable stores, lost and late answers, credentials (decision 0036)."""
+"""Light witnesses in object stores: unsuitable stores, lost and late responses, credentials (decision 0036)."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def way(kind: Kind, address: str, credentials: Path, timeout_s: float = TIMEOUT_
 
 
 async def runs_out_of_time(request: Awaitable[object], proxy: TcpProxy) -> None:
-    """Let the time limit of a request end while the proxy holds it."""
+    """Let a request time out while the proxy holds it."""
     asking = asyncio.ensure_future(request)
     await proxy.request_held.wait()  # the event loop continues meanwhile
     leap(TIMEOUT_S)
@@ -130,7 +130,7 @@ async def test_damaged_record_is_reported_and_not_overwritten(
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_write_whose_answer_is_lost_succeeds_if_its_own_record_is_found(
+async def test_write_whose_response_is_lost_succeeds_if_its_own_record_is_found(
     servers: ObjectServers, credentials: Path, prefix: str, kind: Kind
 ) -> None:
     async with TcpProxy(servers.port(kind)) as proxy:
@@ -174,7 +174,7 @@ async def test_record_that_was_written_after_its_sender_gave_up_can_be_read(
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_request_to_a_silent_object_store_ends_after_the_time_limit(
+async def test_request_to_an_unresponsive_object_store_times_out(
     servers: ObjectServers, credentials: Path, prefix: str, kind: Kind
 ) -> None:
     async with TcpProxy(servers.port(kind)) as proxy:
@@ -217,7 +217,7 @@ async def test_container_signature_gives_access_and_does_not_appear_in_errors(
 
 
 class Answers:
-    """An empty object store that answers every write with one status, and records the requests."""
+    """An empty object store that responds to every write with one status, and records the requests."""
 
     def __init__(self, status: str = "", tls: MemberTls | None = None) -> None:
         self.status = status
@@ -337,10 +337,10 @@ async def test_failed_write_is_not_repeated_and_its_outcome_is_read_once(credent
     assert await swap_refused_with("500 Internal Server Error", credentials) == (None, [*LOOK, "PUT", *LOOK])
 
 
-async def test_write_that_is_answered_with_a_conflict_counts_as_not_written(credentials: Path) -> None:
+async def test_write_that_gets_a_conflict_response_counts_as_not_written(credentials: Path) -> None:
     assert await swap_refused_with("409 Conflict", credentials) == (False, [*LOOK, "PUT", *LOOK])
     assert await swap_refused_with("412 Precondition Failed", credentials) == (False, [*LOOK, "PUT", *LOOK])
 
 
-async def test_forbidden_write_fails_at_once(credentials: Path) -> None:
+async def test_forbidden_write_fails_immediately(credentials: Path) -> None:
     assert await swap_refused_with("403 Forbidden", credentials) == (None, [*LOOK, "PUT"])

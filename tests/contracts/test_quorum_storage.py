@@ -1,4 +1,4 @@
-"""The guarantees of every quorum storage, tested with the twin and real ones (design §3: control of the storage)."""
+"""The guarantees of every quorum storage, tested with the fake and real ones (design §3: control of the storage)."""
 
 from __future__ import annotations
 
@@ -114,7 +114,7 @@ class DirectoryWorld:
         (Path(control.data_dir) / name).mkdir()
 
     def take_away(self) -> None:
-        """Make the storage look unmounted: the folder exists, but is empty."""
+        """Make the storage look unmounted: the directory exists, but is empty."""
         self.directory.rename(self.directory.with_name(f"{self.directory.name}-away"))
         self.directory.mkdir()
 
@@ -127,7 +127,7 @@ class DirectoryWorld:
 
 
 class DirectoryMedium:
-    """A folder that replaces the file system of the device, and remembers whether it is mounted."""
+    """A directory that replaces the file system of the device, and remembers whether it is mounted."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -291,7 +291,7 @@ async def test_renewal_changes_the_claim_and_keeps_the_furthest_progress(any_wor
     await control.give_up()
 
 
-async def test_storage_that_a_node_has_given_up_can_be_claimed_at_once(slow_world: World) -> None:
+async def test_storage_that_a_node_has_given_up_can_be_claimed_immediately(slow_world: World) -> None:
     control = await claimed(slow_world, 1)
     await control.renew(RaftPosition(1, 5))
     await control.give_up()
@@ -449,7 +449,7 @@ async def test_storage_without_locks_is_refused(tmp_path: Path, kind: str) -> No
     assert [problem.code for problem in await way.check()] == ["quorum_storage_without_locks"]
 
 
-async def test_answer_of_the_storage_counts_if_a_busy_event_loop_sees_it_late() -> None:
+async def test_response_of_the_storage_counts_if_a_busy_event_loop_sees_it_late() -> None:
     worker, may_answer, has_answered = StorageIoThread("storage", 60.0), threading.Event(), threading.Event()
     asking = asyncio.create_task(worker.run(may_answer.wait))
     await asyncio.sleep(0)

@@ -1,4 +1,4 @@
-"""Persistent reservations on a real SCSI target and on its twin, over one path and over several."""
+"""Persistent reservations on a real SCSI target and on its fake, over one path and over several."""
 
 from __future__ import annotations
 

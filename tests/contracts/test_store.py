@@ -1,4 +1,4 @@
-"""The contract of the port for the cluster database. The twin and etcd must both fulfil it."""
+"""The contract of the port for the cluster database. The fake and etcd must both fulfill it."""
 
 from __future__ import annotations
 
@@ -321,7 +321,7 @@ async def test_watch_gets_an_error_if_history_is_deleted_while_it_is_disconnecte
 # Unknown outcomes
 
 
-async def test_commit_whose_answer_is_lost_has_an_unknown_outcome(world: World, prefix: str) -> None:
+async def test_commit_whose_response_is_lost_has_an_unknown_outcome(world: World, prefix: str) -> None:
     await world.store.read()
     world.lose_next_answer()
     with pytest.raises(CommitOutcomeUnknown):
@@ -352,7 +352,7 @@ async def test_deleting_the_guarded_key_prevents_the_late_execution_of_a_request
     assert await value_of(world.other, prefix + "declaration") is None
 
 
-async def test_late_answer_has_the_revision_at_which_the_data_were_read(world: World, prefix: str) -> None:
+async def test_late_response_has_the_revision_at_which_the_data_were_read(world: World, prefix: str) -> None:
     old = await put(world.other, prefix + "a", b"old")
     world.hold_next_answer()
     reading = asyncio.create_task(world.store.read(keys=[prefix + "a"], timeout_s=RETRY_FOR_S))
@@ -364,7 +364,7 @@ async def test_late_answer_has_the_revision_at_which_the_data_were_read(world: W
     assert old == snapshot.position.revision < new
 
 
-async def test_unreachable_database_is_reported_as_unavailable(world: World, prefix: str) -> None:
+async def test_unreachable_store_is_reported_as_unavailable(world: World, prefix: str) -> None:
     await world.store.read()
     world.cut()
     with pytest.raises(StoreUnavailable):

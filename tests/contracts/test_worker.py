@@ -103,7 +103,7 @@ async def test_worker_has_low_priority_is_reused_and_exits_when_idle(process: Wo
     assert await process.run(os.getpid) != pid
 
 
-async def test_worker_is_killed_at_its_time_limit_and_the_queue_has_a_limit(process: WorkerProcess) -> None:
+async def test_worker_is_killed_at_its_timeout_and_the_queue_has_a_limit(process: WorkerProcess) -> None:
     pid, job = await endless_job(process)
     waiting = asyncio.create_task(process.run(os.getpid))
     await asyncio.sleep(0)

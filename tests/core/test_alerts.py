@@ -28,7 +28,7 @@ def problem(code: str = "group_failed", severity: Severity = Severity.ERROR) -> 
 
 
 class Cluster:
-    """A view with receivers, in which alerts are recorded at once."""
+    """A view with receivers, in which alerts are recorded immediately."""
 
     def __init__(self, *receivers: AlertReceiver) -> None:
         self.view, self.watch, self._ids = ClusterView(), AlertTracker(), count()

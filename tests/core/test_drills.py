@@ -146,7 +146,7 @@ def test_scheduled_drills_take_the_nodes_in_turn(cluster: Cluster) -> None:
     assert next_scheduled_drill_node(cluster.view, 3, 8 * day_s) == 2
 
 
-def test_drill_fails_at_its_time_limit_and_says_what_has_not_happened(cluster: Cluster) -> None:
+def test_drill_fails_at_its_timeout_and_says_what_has_not_happened(cluster: Cluster) -> None:
     assert drill_outcome(cluster.view, DRAIN, (), BEGAN_S + DRILL_TIMEOUT_S - 1) is None
     stays = DrillOutcome("failed", "the node did not execute it, or did not return in time")
     assert drill_outcome(cluster.view, DRAIN, (), BEGAN_S + DRILL_TIMEOUT_S) == stays

@@ -1,4 +1,4 @@
-"""A node with a new incarnation gets its copies at once, perhaps before its resource host has reported."""
+"""A node with a new incarnation gets its instances immediately, perhaps before its resource host reports."""
 
 from __future__ import annotations
 

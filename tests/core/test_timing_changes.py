@@ -1,4 +1,4 @@
-"""The members of the database take new timings one by one, and measured pauses become advice on the lease."""
+"""The etcd members take new timings one by one, and measured pauses become advice on the lease."""
 
 from __future__ import annotations
 
@@ -102,7 +102,7 @@ def written(cluster: Cluster, lapses: LeaseExpiryTracker, now: float) -> LeaseEx
 
 
 @pytest.mark.parametrize(("packets", "outage_s"), [((7, 7), 4.0), ((7, 90), 2.6)])
-def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed_group(
+def test_node_reports_an_outages_length_and_advises_a_lease_for_its_killed_group(
     packets: tuple[int, int], outage_s: float
 ) -> None:
     """If packets still arrive, the clients were served until the lease ended."""
@@ -128,7 +128,7 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
 
 @pytest.mark.parametrize(("stalled_at", "advised"), [(0.0, "heard no other node for 4.0 s"), (9.0, "stalled")])
 def test_node_that_had_to_kill_all_its_groups_advises_a_lease(stalled_at: float, advised: str) -> None:
-    """A machine that stood still has heard nobody either, but the networks were not silent."""
+    """A machine that stalled has heard nobody either, but there was no network outage."""
     cluster = with_groups()
     lapses, other = (
         LeaseExpiryTracker(2, cluster.view, int),

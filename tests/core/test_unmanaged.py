@@ -76,5 +76,5 @@ def test_machine_is_stopped_only_if_it_can_be_a_second_one(node: int, state: str
     assert vm_action(cluster.view, "r", node, lease=lease, **given) == action
 
 
-def test_restarted_service_stops_no_machine_before_it_has_read_the_database() -> None:
+def test_restarted_daemon_stops_no_machine_before_it_has_read_the_store() -> None:
     assert vm_action(Cluster().view, "r", 1, may_stop=True, lease="valid", is_guarded=True) == "undecided"

@@ -344,7 +344,7 @@ class GroupStage(Stage):
             yield f"waits: {waits}"
 
     def record(self, name: str) -> Iterable[str]:
-        """Return what the database records about the last change of the owner."""
+        """Return what the store records about the last change of the owner."""
         now = self.cluster.view.assignments[name].record
         view = self.cluster.view
         previous = node_name(view, now.previous_owner) if now.previous_owner else "nobody"

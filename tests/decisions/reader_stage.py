@@ -1,7 +1,7 @@
 """The stage `outputs`: what an administrator reads in a situation, made by the real queries and pages.
 
 It has the verbs of the stage `groups`, but shows only the output of commands (lines with `$`). It also records
-incidents and alerts, as the coordinator does. Each write to the database takes 20 ms, so that durations are not zero.
+incidents and alerts, as the coordinator does. Each write to the store takes 20 ms, so that durations are not zero.
 """
 
 from __future__ import annotations
@@ -210,7 +210,7 @@ class ReaderStage(GroupStage):
         return self.settle()
 
     def cut_off(self, name: str) -> Iterable[str]:
-        """The node that answers hears nothing any more, so it freezes its groups."""
+        """The node that responds hears nothing any more, so it freezes its groups."""
         assert self._number(name) == self.node
         self._happens("cut off", name)
         self._cut_off_s = self.cluster.now

@@ -1,6 +1,6 @@
 """Transcripts: files with decisions that people can read. They are replayed through the pure engine.
 
-The folder of a transcript names its stage. A transcript has these lines:
+The directory of a transcript names its stage. A transcript has these lines:
 
     # words for people
     covers FR-07 DP-10        behaviours of the conformance checklist that this transcript tests

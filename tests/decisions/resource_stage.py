@@ -1,6 +1,6 @@
 """The stage `resources`: one group on its owner.
 
-Its host carries out commands at once, unless the transcript says otherwise.
+Its host executes commands immediately, unless the transcript says otherwise.
 """
 
 from __future__ import annotations
@@ -147,7 +147,7 @@ class ResourceStage(Stage):
         return self.settle()
 
     def owner_lost(self) -> Iterable[str]:
-        """The group starts on another node, which knows only the records of the former owner."""
+        """The group starts on another node, which knows only the records of the previous owner."""
         self.assignment = Assignment(group="g", owner=2, incarnation="2.a", number=9, cause="node_lost")
         for name, known in self.status.resources.items() if self.status is not None else ():
             self.proven_anywhere[name] = frozenset({*known.proven_digests, *known.proven_checks})
@@ -155,7 +155,7 @@ class ResourceStage(Stage):
         return self.settle()
 
     def service_restarts(self) -> Iterable[str]:
-        """The hosts continue. The new service reads its last fact and the inventory."""
+        """The hosts continue. The new daemon reads its last status and the inventory."""
         assert self.status is not None
         previous, self.run = self.run, GroupController("g")
         self.run.restore(self.status, self.now, self._wall())

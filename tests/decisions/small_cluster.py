@@ -1,4 +1,4 @@
-"""A whole cluster in memory, for transcripts: the real tasks of coordinator and owners, on one replica that all share.
+"""A whole cluster in memory, for transcripts: the real tasks of coordinator and owners, on one cache that all share.
 
 Heartbeats and leases are left out: the transcript says which nodes are up. The first node that is up is the
 coordinator.
@@ -62,7 +62,7 @@ class SmallCluster:
         """Return the seconds since 1970."""
         return START_WALL_S + self.now - self.set_back_s - 1000.0
 
-    # ---------------------------------------------------------------- the database
+    # ---------------------------------------------------------------- the store
 
     def put(self, key: str, value: Value) -> None:
         """Write one key without a condition."""
@@ -178,7 +178,7 @@ class SmallCluster:
                 return
 
     def replica_reports(self, resource: str, node: int, state: ReplicaState) -> None:
-        """Let the host of a replica report its state, and write that into the database."""
+        """Let the host of a replica report its state, and write that into the store."""
         self._group_owners[node].replicas.on_report(resource, state)
         status = ReplicaStatus(
             incarnation=self.incarnation(node),

@@ -18,7 +18,7 @@ STAGES: dict[str, type[Stage]] = {
     "outputs": ReaderStage,
     "resources": ResourceStage,
 }
-"""The stage of each folder."""
+"""The stage of each directory."""
 
 
 def _transcripts() -> list[object]:

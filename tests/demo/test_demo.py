@@ -67,7 +67,7 @@ def tutorial(place: str) -> str:
 
 
 def test_demo_shows_a_failover_with_the_fewest_privileges() -> None:
-    """Other tests use the processors, too. So only the soak judges the lengths of the interruptions."""
+    """Other tests use the CPUs, too. So only the soak judges the lengths of the interruptions."""
     _, screen = run("container" if can_use_namespaces() else "here", "./demo")
     assert "Left out: the virtual IP and the network outage." in screen
     assert (WEAK_ISOLATION_WARNING in screen) == (can_use_namespaces() or not can_use_pid_namespaces())

@@ -1,4 +1,4 @@
-"""The file system of a path is found, whatever the names of other mounted folders are."""
+"""The file system of a path is found, whatever the names of other mounted directories are."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_mounts_of_a_logical_volume_are_found_under_its_other_name(tmp_path: Pat
 
 @pytest.mark.parametrize("name", [b"\xfcbung", b"a\x0bb", b"a\rb", "a\u2028b".encode()])
 def test_directory_with_an_unusual_name_does_not_hide_other_mounts(tmp_path: Path, name: bytes) -> None:
-    """Every user can mount a file system on such a folder."""
+    """Every user can mount a file system on such a directory."""
     info = tmp_path / "mountinfo"
     info.write_bytes(
         b"30 21 0:40 / /home/ann/%b rw - fuse sshfs rw\n21 1 8:1 / / rw shared:1 - ext4 /dev/sda1 rw\n" % name
@@ -53,7 +53,7 @@ SHARE = "30 21 0:40 / /srv rw - nfs4 server:/data rw\n"
 
 
 def process_with(directory: Path, mountinfo: str, root: str) -> None:
-    """Make the folder of a process in /proc. All such processes have one namespace, and roots with one name."""
+    """Create a process's directory in /proc. All such processes have one namespace, and roots with one name."""
     (directory / "ns").mkdir(parents=True)
     (directory / "ns/mnt").symlink_to("/proc/self/ns/mnt")
     (directory / "mountinfo").write_text(mountinfo)

@@ -66,7 +66,7 @@ def test_type_whose_path_declares_no_use_is_refused() -> None:
 
 @pytest.fixture
 def home(tmp_path: Path) -> Path:
-    """A folder of the user nobody. Its folder `bin`, with the script `run`, belongs to root. `safe` is a copy of it."""
+    """A directory of the user nobody. In it, `bin`, with the script `run`, belongs to root. `safe` is a copy of it."""
     script = tmp_path / "home/bin/run"
     script.parent.mkdir(parents=True)
     script.write_text(f"#!/bin/sh\ntouch {tmp_path}/ran\n")

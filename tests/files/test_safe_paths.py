@@ -7,7 +7,7 @@ import struct
 from pathlib import Path
 
 import pytest
-from user_folders import Directories
+from user_directories import Directories
 
 from quorate.files.paths import UnsafePath, locate_file, read_head
 
@@ -62,7 +62,7 @@ def test_directory_of_root_is_not_safe_inside_a_directory_of_a_user(directories:
 
 
 @pytest.mark.parametrize("kind", ["a pipe", "a device", "a directory"])
-def test_pipe_device_or_directory_is_refused_at_once_instead_of_a_file(directories: Directories, kind: str) -> None:
+def test_pipe_device_or_directory_is_refused_immediately_instead_of_a_file(directories: Directories, kind: str) -> None:
     path = directories.users / "file"
     if kind == "a pipe":
         os.mkfifo(path)

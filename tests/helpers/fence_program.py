@@ -1,9 +1,9 @@
 """A fence agent for tests: a real program that uses the protocol of the fence-agents family.
 
-Its plugs are files in the folder of parameter `directory`, with the content `on` or `off`. Parameter `how` causes an
+Its plugs are files in the directory given by `directory`, with the content `on` or `off`. Parameter `how` causes an
 error:
 
-- `fail`: the device does not answer.
+- `fail`: the device does not respond.
 - `hang`: the agent hangs, with a child process.
 - `echo`: it prints its parameters.
 - `encode`: it prints a password as libraries log it.
@@ -61,7 +61,7 @@ plug.write_text("off" if given["action"] == "off" else "on")
 
 
 def install(directory: Path, name: str = "fence_of_tests") -> str:
-    """Write the program into a folder. Return its name."""
+    """Write the program into a directory. Return its name."""
     directory.mkdir(parents=True, exist_ok=True)
     program = directory / name
     program.write_text(TEXT.replace("{python}", sys.executable))

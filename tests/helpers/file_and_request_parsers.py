@@ -138,7 +138,7 @@ def resume_events(data: bytes) -> None:
 
 
 def read_mounts(name: bytes) -> None:
-    """Find a file system beside one that an ordinary user has mounted on a folder with this name."""
+    """Find a file system beside one that an ordinary user has mounted on a directory with this name."""
     for code in b"\\ \t\n":
         name = name.replace(bytes([code]), b"\\%03o" % code)
     lines = b"21 1 8:1 / / rw - ext4 /dev/sda1 rw\n30 21 0:40 / /home/%b rw - fuse %b rw\n" % (name, name)
@@ -146,7 +146,7 @@ def read_mounts(name: bytes) -> None:
 
 
 def read_watch(data: bytes) -> None:
-    """Read a message of a stream that watches the database."""
+    """Read a message of a stream that watches the store."""
     WatchState("q/", generation=1, after_revision=5, max_lag_s=1.0).receive(decode_message(data, WatchResponse))
 
 
@@ -164,7 +164,7 @@ class NoTransport(asyncio.Transport):
 
 
 def read_connection(data: bytes) -> None:
-    """Read what a member of the database sends over a connection with one request."""
+    """Read what an etcd member sends over a connection with one request."""
     connection = Connection()
     connection.connection_made(NoTransport())
     connection.send([(":method", "POST")], b"request")

@@ -1,4 +1,4 @@
-"""Make those time limits of clients and listeners generous that no test is about.
+"""Make those timeouts of clients and listeners generous that no test is about.
 
 Blocking clients measure real time, so `loop_clock` cannot help them. A test of such a limit sets the limit itself.
 """

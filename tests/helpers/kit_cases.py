@@ -28,7 +28,7 @@ class Case:
     """For a family: the rest of the name of one of its types."""
     properties: Mapping[str, PropertyValue] = field(default_factory=dict)
     in_memory: bool = False
-    """True if the type reaches its node only through facilities whose twins can answer it."""
+    """True if the type reaches its node only through facilities whose fakes can respond to it."""
     preparation: str = ""
     """Shell commands that prepare the machine of `--lab`."""
     clients: ClientCommands | None = None
@@ -59,7 +59,7 @@ exec unshare --mount sh -c 'mount -t cgroup2 none /sys/fs/cgroup && exec /usr/bi
 END
 chmod 755 /run/own-crun; printf '[engine.runtimes]\\ncrun=["/run/own-crun"]\\n' >/etc/containers/containers.conf
 tar --create --directory /run/image . | podman import --quiet - localhost/box:1"""
-"""crun refuses control groups of version 1 beside version 2, so it gets a view with version 2 alone."""
+"""crun refuses cgroups of version 1 beside version 2, so it gets a view with version 2 alone."""
 
 GUEST: Final = """cat >/run/guest.xml <<END
 <domain type="qemu"><name>guest</name><memory unit="MiB">32</memory><os><type arch="x86_64">hvm</type></os></domain>
@@ -142,7 +142,7 @@ CASES: Final = {
     "ip_address": Case(properties={"address": "10.77.9.120", "prefix_length": 24}, in_memory=True),
     # Without logical volumes, because the kernel of a test machine may have no device mapper.
     "lvm_volume_group": Case(properties={"volume_group": "kit"}, preparation=f"vgcreate kit $(realpath {DISK})"),
-    # No DNS server answers. tests/resource_host/test_network_names.py has a real one.
+    # No DNS server responds. tests/resource_host/test_network_names.py has a real one.
     "network_name": Case(
         properties={"name": "a.test", "address": "192.0.2.7", "server": "127.0.0.1", "key_name": "k", "key": "a2V5"}
     ),

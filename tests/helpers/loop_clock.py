@@ -1,7 +1,7 @@
-"""The clock of all event loops in a test process. It makes time limits independent of the machine (decision 0228).
+"""The clock of all event loops in a test process. It makes timeouts independent of the machine (decision 0228).
 
-- Time in which the test waits for a processor does not count. This includes its threads and its child processes.
-- `leap` lets a time limit end at the moment that the test chooses.
+- Time in which the test waits for a CPU does not count. This includes its threads and its child processes.
+- `leap` lets a timeout expire at the moment that the test chooses.
 - In `virtual_time`, the clock jumps to the next timer as soon as all tasks wait.
 """
 
@@ -35,7 +35,7 @@ def _read(path: str) -> list[bytes]:
 
 
 def _cpu_waits_s() -> dict[str, float]:
-    """Return how long each thread of this process and of its descendants has waited for a processor so far."""
+    """Return how long each thread of this process and of its descendants has waited for a CPU so far."""
     waits_s, processes = dict[str, float](), [os.getpid()]
     for process in processes:
         with contextlib.suppress(OSError):  # the process has ended
@@ -102,7 +102,7 @@ def leap(seconds: float) -> None:
 def virtual_time() -> Iterator[None]:
     """Let time pass only while all tasks of the running event loop wait. Then the clock jumps to the next timer.
 
-    The clock does not wait for threads or other processes, so their limits can end at once.
+    The clock does not wait for threads or other processes, so their timeouts can expire immediately.
     """
     loop = asyncio.get_running_loop()
     selector: BaseSelector = loop._selector  # type: ignore[attr-defined]

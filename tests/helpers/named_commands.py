@@ -42,7 +42,7 @@ def in_sentence(text: str) -> list[str]:
 
 
 def in_console(page: str) -> Iterator[str]:
-    """Yield the words of each command that a page of the console offers to copy."""
+    """Yield the arguments of each command that a page of the console offers to copy."""
     for line in re.findall(r'<div class="command"><code>.*?</span>(?:sudo )?quorate (.*?)</code>', page, re.DOTALL):
         yield from html.unescape(line).replace("\\\n", " ").split("\nquorate ")
 

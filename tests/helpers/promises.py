@@ -17,17 +17,17 @@ FINDINGS = "QUORATE_TEST_FINDINGS"
 
 
 def check_one_owner(evidence: Collection[object]) -> None:
-    """Fail for good if there is any evidence that a group was active on two nodes."""
+    """Fail permanently if there is any evidence that a group was active on two nodes."""
     _check("a group was active on two nodes", evidence)
 
 
 def check_probes(record: Path) -> None:
-    """Fail for good if the record of a prober shows answers of two nodes at the same time."""
+    """Fail permanently if the record of a prober shows responses of two nodes at the same time."""
     check_one_owner(outages.find_split_brain(outages.read_probes(record)) if record.exists() else ())
 
 
 def check_nothing_lost(missing: Collection[object]) -> None:
-    """Fail for good if any acknowledged change is missing."""
+    """Fail permanently if any acknowledged change is missing."""
     _check("acknowledged changes were lost", missing)
 
 

@@ -105,7 +105,7 @@ def test_groups_resources_constraints_fence_devices_and_alerts_are_carried_over(
     assert ('id="c2"' in where["import_apart"], "mail.xml" in where["import_domain"]) == (True, True)
 
 
-def test_the_time_limits_of_an_agent_are_those_of_its_operations() -> None:
+def test_the_timeouts_of_an_agent_are_those_of_its_operations() -> None:
     ops = '<op name="start" timeout="300s"/><op name="stop" timeout="2min"/><op name="monitor" timeout="1.5"/>'
     wanted = {"start_timeout_ms": 300_000, "stop_timeout_ms": 120_000, "monitor_timeout_ms": 1500}
     assert from_pacemaker(cib(primitive("a", ops=ops))).resources["a"].properties == wanted

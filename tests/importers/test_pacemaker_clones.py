@@ -1,4 +1,4 @@
-"""Clones become copies, ping becomes a check, and node attributes become labels."""
+"""Clones become cloned groups, ping becomes a check, and node attributes become labels."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def with_disks(text: str) -> str:
 @pytest.mark.parametrize(
     ("meta", "instances"), [("", "all"), ("clone-max=3", "all"), ("clone-max=2 interleave=true", 2)]
 )
-def test_clone_of_a_group_becomes_a_group_with_copies(meta: str, copies: object) -> None:
+def test_clone_of_a_group_becomes_a_cloned_group(meta: str, copies: object) -> None:
     result = from_pacemaker(cib(clone("c", f'<group id="g">{primitive("a")}{primitive("b")}</group>', meta)))
     assert (result.configuration.groups["c"].settings, result.codes) == ({"instances": copies}, set())
     assert result.resources["b"].depends_on == "[a]"
@@ -58,7 +58,7 @@ def test_clone_of_a_group_becomes_a_group_with_copies(meta: str, copies: object)
         (WITH.format("proxy", "local", "INFINITY") + AFTER.format("proxy", "local"), {"proxy": ["local"]}, {"circle"}),
     ],
 )
-def test_only_constraints_about_the_local_copy_become_needs_copy_of(
+def test_only_constraints_about_the_local_instance_require_an_instance(
     constraints: str, needs: Settings, codes: set[str]
 ) -> None:
     result = from_pacemaker(
@@ -79,7 +79,7 @@ def test_only_constraints_about_the_local_copy_become_needs_copy_of(
         (rule('score="-INFINITY"', "other not_defined"), False),
     ],
 )
-def test_rule_that_prefers_answers_to_ping_becomes_a_check(constraint: str, is_check: bool) -> None:
+def test_rule_that_prefers_responses_to_ping_becomes_a_check(constraint: str, is_check: bool) -> None:
     result = from_pacemaker(cib(primitive("a") + PING, constraint))
     assert result.configuration.checks["gw"].targets == ("ping://192.0.2.1", "ping://192.0.2.2")
     assert result.configuration.groups["a"].settings == ({"needs_checks": ["gw"]} if is_check else {})
@@ -104,7 +104,7 @@ def test_rule_about_a_node_attribute_becomes_a_label_or_a_list(
     assert result.codes == (set() if has_label else {"rule_nodes"})
 
 
-def test_cluster_accepts_copies_checks_and_the_addresses_of_clouds(tmp_path: Path) -> None:
+def test_cluster_accepts_cloned_groups_checks_and_the_addresses_of_clouds(tmp_path: Path) -> None:
     in_aws = primitive("vip", "ocf:heartbeat:aws-vpc-move-ip", "ip=192.0.2.8 routing_table=rtb-1,rtb-2")
     in_azure = primitive("a", "ocf:heartbeat:IPaddr2", "ip=192.0.2.9 nic=eth0") + primitive(
         "lb", "ocf:heartbeat:azure-lb"

@@ -72,7 +72,7 @@ def test_replicated_type_passes_the_kit_with_each_kind_of_failure(
 
 
 class PreparedTrial(FaultInjector):
-    """Prepares the machines before each failure, because they forget their system folders when they lose power."""
+    """Prepares the machines before each failure, because they lose their system directories when they lose power."""
 
     case: Case
 

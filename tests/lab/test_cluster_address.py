@@ -56,7 +56,7 @@ def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster:
     with under_watch(cluster):
         quorate(f"cluster set address={PREVIOUS_ADDRESS} --wait")
         quorate("group delete --stop cluster --yes")
-        quorate(f"cluster set address={PREVIOUS_ADDRESS} --wait")  # the group has its former id again
+        quorate(f"cluster set address={PREVIOUS_ADDRESS} --wait")  # the group has its previous id again
         quorate(f"cluster set address={ADDRESS} --wait")
         quorate(f"user certificate ann --role viewer --directory {profile}")
         cluster.scenario.wait_until("the client is answered", lambda: bool(answered_by()))
@@ -73,7 +73,7 @@ def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster:
         quorate("group delete --stop cluster --yes")
 
 
-def test_validation_does_not_probe_service_addresses_because_their_next_owner_would_fail(cluster: Cluster) -> None:
+def test_validation_does_not_probe_virtual_ips_because_their_next_owner_would_fail(cluster: Cluster) -> None:
     """Every viewer can ask for a validation, also again and again while a group moves."""
     owner = cluster.scenario.owner()
     words = (sys.executable, "-c", PROBED_DURING_COMMAND, *python_module_argv("quorate", "validate"))

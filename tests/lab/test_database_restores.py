@@ -32,7 +32,9 @@ def scenario() -> Iterator[Scenario]:
         )
         made.cli(1, "group", "create", "db", "--preferred", "node1")
         made.cli(1, "resource", "create", "server", "--group", "db", "--type", "postgresql", *properties)
-        made.cli(1, "resource", "set", "server", "required_standbys=1")  # commits then wait for the first new copy
+        made.cli(
+            1, "resource", "set", "server", "required_standbys=1"
+        )  # commits then wait for the first new base backup
         made.cli(1, "group", "start", "db", *WAIT)
         sql(made, owner(made), "CREATE TABLE written AS SELECT 1 AS number")
         check_rows(made, "1", backups=1)
@@ -59,7 +61,7 @@ def test_replicas_follow_a_restore_also_one_that_was_down_with_newer_data(scenar
     check_rows(scenario, "1 3")
 
 
-def test_older_copy_in_the_data_directory_stays_if_a_person_adopts_it(scenario: Scenario) -> None:
+def test_older_copy_in_the_data_directory_stays_if_an_administrator_adopts_it(scenario: Scenario) -> None:
     node = owner(scenario)
     rows = sql(scenario, node, ROWS)
     scenario.cli(1, "group", "stop", "db", *WAIT)

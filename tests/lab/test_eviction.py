@@ -73,14 +73,14 @@ def without_node3(lab: Lab) -> None:
 
 
 def accepted(lab: Lab, number: int) -> str:
-    """Return the certificate authorities that the database of a node accepts."""
+    """Return the CAs that the etcd member of a node accepts."""
     return (root(lab, number) / "var/lib/quorate/pki/node-ca.pem").read_text()
 
 
 def opens_database(lab: Lab, number: int, certificate: Path, key: Path) -> list[bool | None]:
-    """Return whether the database of a node accepts this certificate: from a client, and from a member.
+    """Return whether the etcd member of a node accepts this certificate: from a client, and from a member.
 
-    Only an alert of TLS is a refusal. None means that there is no answer, for example because the database restarts.
+    Only a TLS alert is a refusal. None means that there is no response, for example because etcd restarts.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -99,7 +99,7 @@ def opens_database(lab: Lab, number: int, certificate: Path, key: Path) -> list[
 
 
 def sign_as(lab: Lab, number: int, directory: Path) -> tuple[Path, Path]:
-    """Sign a certificate for node 1 with the authority on a machine; return the certificate and its key."""
+    """Sign a certificate for node 1 with the CA on a machine; return the certificate and its key."""
     place = root(lab, number) / "var/lib/quorate/pki"
     authority, made = pki.load_ca(place, key_names.NODE_CA_CERT_FILE, key_names.NODE_CA_KEY_FILE), pki.generate_key()
     files = directory / "forged.pem", directory / "forged.key"

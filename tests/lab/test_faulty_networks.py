@@ -112,7 +112,7 @@ def stop(cluster: Cluster, node: str) -> None:
 
 
 @variant
-def test_service_address_is_announced_again_after_a_cut_network_has_healed(cluster: Cluster) -> None:
+def test_virtual_ip_is_announced_again_after_a_partition_has_healed(cluster: Cluster) -> None:
     """The client hears a whole series. The rest of an earlier series is shorter, and each minute brings only one."""
     with under_watch(cluster), ThreadPoolExecutor() as pool:
         until_healthy(cluster)
@@ -127,7 +127,7 @@ def test_service_address_is_announced_again_after_a_cut_network_has_healed(clust
 
 @variant
 def test_network_that_loses_large_packets_is_reported_and_not_used(cluster: Cluster) -> None:
-    """Heartbeats still pass. Once every database connection hung on such a network, and a moved group did not start."""
+    """Heartbeats still pass. Once every etcd connection hung on such a network, and a moved group did not start."""
     large = 'iifname "net-a" meta length > 1000', 'oifname "net-a" meta length > 1000'
     with under_watch(cluster):
         for node in NODES:  # otherwise packets of 64 KiB leave the sender, which no real wire has
@@ -252,7 +252,7 @@ def test_no_acknowledged_change_is_lost_when_all_nodes_lose_power(cluster: Clust
 
 
 @pytest.mark.soak
-def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept(cluster: Cluster) -> None:
+def test_majority_that_lacks_changes_continues_and_a_snapshot_of_the_changes_is_kept(cluster: Cluster) -> None:
     """Node 1 gets an older disk, node 3 was off during the changes, and node 2, which has them, starts last."""
     with under_watch(cluster):
         stop(cluster, "node3")
@@ -270,7 +270,7 @@ def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept
         cluster.lab.power_on("node2", CLI_ARGV)
         told = until_told(cluster, "store_member_ahead")
         assert "its disk has changes that the cluster database does not have" in told
-        cluster.scenario.cli("node1", "group", "set", GROUP_NAME, "description=after")  # the database accepts changes
+        cluster.scenario.cli("node1", "group", "set", GROUP_NAME, "description=after")  # the store accepts changes
         until_told(cluster, "store_went_back", "node1")  # every node knows it, so it becomes an alert
         (kept,) = state(cluster, "node2").glob("copy-r*.tar")
         preview = ("cluster", "restore", f"/var/lib/quorate/{kept.name}", "--dry-run", "--force")
@@ -287,7 +287,7 @@ def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept
 def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk(cluster: Cluster) -> None:
     """Node 1 died before the newest changes, and node 2 is set back to a snapshot of that time: these two start first.
 
-    The terms of their elections are those in which node 3 wrote its newest entries. So the database cannot tell the
+    The terms of their elections are those in which node 3 wrote its newest entries. So etcd cannot tell the
     two histories apart, and once all three served, each with other data.
     """
     with under_watch(cluster):
@@ -299,7 +299,7 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
         copy = take_snapshot(cluster, "node2")
         cluster.lab.power_on("node2", CLI_ARGV)
         until("the database takes changes", lambda: describes(cluster, "node3", "lost"), TIMEOUT_S)
-        for number in range(3):  # these changes are newer than the copy of the database
+        for number in range(3):  # these changes are newer than the copy of the store
             cluster.scenario.cli("node3", "group", "set", GROUP_NAME, f"description=lost {number}")
         for node in ("node2", "node3"):
             cluster.lab.power_off(node)
@@ -323,7 +323,7 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
 @pytest.mark.soak
 def test_copy_of_a_machine_is_reported_and_takes_nothing_from_the_original(cluster: Cluster) -> None:
     """The machine of node 2 runs an older copy of node 3 for a while, first with its own addresses, then with those of
-    node 3. Such a copy once got a new member of the database, and node 3 had none afterwards.
+    node 3. Such a copy once got a new etcd member, and node 3 had none afterwards.
     """
     with under_watch(cluster):
         cluster.until_answering(PREFERRED_NODE)  # the group may still be moving back after the previous test
@@ -353,7 +353,7 @@ def test_copy_of_a_machine_is_reported_and_takes_nothing_from_the_original(clust
 
 
 def describes(cluster: Cluster, node: str, text: str) -> bool:
-    """Change the description of the group; return False if the database takes no changes."""
+    """Change the description of the group; return False if the store accepts no changes."""
     try:
         cluster.scenario.cli(node, "group", "set", GROUP_NAME, f"description={text}")
     except LabError:
@@ -362,7 +362,7 @@ def describes(cluster: Cluster, node: str, text: str) -> bool:
 
 
 def state(cluster: Cluster, node: str) -> Path:
-    """Return the folder that is /var/lib/quorate on that machine."""
+    """Return the directory that is /var/lib/quorate on that machine."""
     return seen_from_here(cluster.lab, node)
 
 
@@ -379,20 +379,20 @@ def until_known_as_older(cluster: Cluster, copy: Path, member: int, *nodes: str)
 
 
 def copied_values(cluster: Cluster, node: str) -> str:
-    """Return the content of the local copy of the database. A node writes it some seconds after a change."""
+    """Return the content of the store snapshot. A node writes it some seconds after a change."""
     copy = state(cluster, node) / "copy.tar"
     return str(read_archive(copy.read_bytes(), str(copy))) if copy.exists() else ""
 
 
 def previous_members(cluster: Cluster, node: str) -> set[str]:
-    """Return the folders of former members of the database on that machine."""
+    """Return the directories of previous etcd members on that machine."""
     return {path.name for path in (state(cluster, node) / "store").glob("*.retired-*")}
 
 
 def take_snapshot(cluster: Cluster, node: str, part: str = "") -> Path:
-    """Copy the state folder of a machine, or a folder in it, to this computer. Return the copy.
+    """Copy the state directory of a machine, or a subdirectory, to this computer. Return the copy.
 
-    The member of the database stands still meanwhile, so that its log and its data file are of the same moment.
+    The etcd member is paused meanwhile, so that its log and its data file are of the same moment.
     """
     copy, lab = cluster.lab.directory / node / "snapshot", cluster.lab
     shutil.rmtree(copy, ignore_errors=True)
@@ -405,7 +405,7 @@ def take_snapshot(cluster: Cluster, node: str, part: str = "") -> Path:
 
 
 def set_back(cluster: Cluster, node: str, source: Path, part: str = "") -> None:
-    """Replace the content of the state folder of a machine, or of a folder in it, by that of another folder."""
+    """Replace the content of a machine's state directory, or of a subdirectory, by that of another directory."""
     with state_directory(cluster.lab, node) as directory:
         for item in (directory / part).iterdir():
             shutil.rmtree(item) if item.is_dir() else item.unlink()

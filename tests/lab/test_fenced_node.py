@@ -30,7 +30,7 @@ def lab() -> Iterator[Lab]:
 
 
 def know_agents(lab: Lab, directory: Path) -> None:
-    """Restart every service, so that it reads the folder of the fence agents. Running groups are not affected."""
+    """Restart every daemon, so that it reads the directory of the fence agents. Running groups are not affected."""
     install(directory)
     for machine in lab.plan.node_machines:
         settings = Path(lab.backend.environment(machine)[ROOT_ENV_VAR]) / "etc/quorate/node.toml"

@@ -41,7 +41,7 @@ def networks(cluster: Cluster, asked: str = "node1") -> dict[str, dict[str, obje
 
 
 def internal_packets(cluster: Cluster, card: str) -> int:
-    """Count heartbeats and database packets on an interface of node 1, while leases are renewed and a group moves."""
+    """Count heartbeats and etcd packets on an interface of node 1, while leases are renewed and a group moves."""
     cluster.execute("node1", "nft", TABLE.format(card=card))
     try:
         cluster.until_cluster_had_its_chance(*NODES)

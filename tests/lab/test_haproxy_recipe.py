@@ -32,7 +32,7 @@ def output(lab: Lab, machine: int | str, command: str) -> str:
 
 
 def answering(lab: Lab) -> int:
-    """Return the node whose HAProxy answers a client at the service address; 0 if none does."""
+    """Return the node whose HAProxy responds to a client at the virtual IP; 0 if none does."""
     return int(output(lab, "client", f"curl -s -m 1 http://{VIRTUAL_IP}/") or 0)
 
 
@@ -124,7 +124,7 @@ def test_drain_moves_the_address_once_and_then_stops_haproxy(lab: Lab) -> None:
     move.was_the_only_one()
 
 
-def test_one_copy_stops_and_restarts_without_the_others(lab: Lab) -> None:
+def test_one_instance_stops_and_restarts_without_the_others(lab: Lab) -> None:
     move = Move(lab)
     copy = f"proxy@node{move.owner}"
     quorate_output(lab, 1, "group", "stop", copy, "--wait")
@@ -144,8 +144,8 @@ def test_power_loss_moves_the_address_once(lab: Lab) -> None:
     move.was_the_only_one(assignments=1)
 
 
-def test_node_that_was_cut_off_runs_its_copy_again(lab: Lab) -> None:
-    """The copy leaves the view while the node still has it, frozen."""
+def test_node_that_was_cut_off_runs_its_instance_again(lab: Lab) -> None:
+    """The instance leaves the view while the node still has it, frozen."""
     move = Move(lab)
     for other in move.others:
         lab.partition(f"node{move.owner}", f"node{other}")

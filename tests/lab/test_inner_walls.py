@@ -32,7 +32,7 @@ SURVIVORS = (1, 2)
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
-    """Three nodes, and a group whose program notes the folder of its node when it starts."""
+    """Three nodes, and a group whose program notes the directory of its node when it starts."""
     with on_loopback("d-walls", 3) as made:
         made.bootstrap(lambda _: None, CLI_ARGV).bring_up()
         program = f"command_line=/bin/sh -c 'echo >> {made.directory.parent}/starts; exec sleep 86400'"
@@ -64,7 +64,7 @@ def switch(pids: list[int], fault: Fault) -> None:
 
 @contextlib.contextmanager
 def failover_during(lab: Lab, fault: Fault) -> Iterator[None]:
-    """Let node3 fail with the group while the services of the other nodes have this fault."""
+    """Let node3 fail with the group while the daemons of the other nodes have this fault."""
     until("all vote", lambda: len(shown(lab, "status").get("store", {}).get("voters_up", ())) == 3, TIMEOUT_S)
     quorate_output(lab, 1, "group", "move", "app", "--to", "node3", "--wait")
     pids, before = services(lab), starts(lab)
@@ -101,7 +101,7 @@ def test_node_is_fenced_while_requests_and_housekeeping_have_no_free_thread(lab:
     for machine in lab.plan.node_machines:
         with (Path(lab.backend.environment(machine)[ROOT_ENV_VAR]) / "etc/quorate/node.toml").open("a") as file:
             print(f'fence_agents = "{short}/agents"', file=file)
-    for node in (*SURVIVORS, 3):  # the services read the folder of the agents at their start
+    for node in (*SURVIVORS, 3):  # the daemons read the directory of the agents at their start
         lab.kill(node, ["daemon"])
     until("the services are back", lambda: len(services(lab)) == 2 and bool(shown(lab, "fence", "list")), TIMEOUT_S)
     (short / "7").write_text("on")

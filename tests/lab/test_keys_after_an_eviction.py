@@ -30,7 +30,7 @@ def lab() -> Iterator[Lab]:
 
 
 def from_outside(home: Path) -> int:
-    """Ask for the status over the network with the certificate in this home folder, as outside the cluster."""
+    """Request the status over the network with the certificate in this home directory, as outside the cluster."""
     environment = {"HOME": str(home), "PATH": os.environ["PATH"]}
     return subprocess.run((*CLI_ARGV, "status"), env=environment, capture_output=True, check=False).returncode
 

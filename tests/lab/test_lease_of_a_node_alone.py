@@ -1,4 +1,4 @@
-"""No lease ends when the service or etcd restarts, although no other node can renew it."""
+"""No lease expires when the daemon or etcd restarts, although no other node can renew it."""
 
 from __future__ import annotations
 

@@ -53,7 +53,7 @@ def lab(host_addresses: str, two_nodes: Lab) -> Lab:
 
 
 def incarnations_up(lab: Lab) -> set[str]:
-    """Return the incarnations that the first node lists as up. Return none if this node does not answer."""
+    """Return the incarnations that the first node lists as up. Return none if this node does not respond."""
     done = quorate(lab, 1, "node", "list", "--json")
     nodes = json.loads(done.stdout)["nodes"] if done.returncode == 0 else []
     return {node["incarnation"] for node in nodes if node["state"] == "up"}
@@ -109,7 +109,7 @@ def test_a_new_group_is_empty_and_offline_and_has_an_owner(lab: Lab) -> None:
 
 
 @pytest.mark.root
-def test_service_and_database_have_more_cpu_priority_than_resources(lab: Lab) -> None:
+def test_daemon_and_etcd_have_more_cpu_priority_than_resources(lab: Lab) -> None:
     found = backends.processes_by_role(lab.backend.processes(lab.machine(1)))
     assert {role: set(map(priority_of, found[role])) for role in ("daemon", "etcd", "host")} == {
         "daemon": {(DAEMON_NICE, DAEMON_NICE)},
@@ -157,9 +157,7 @@ def test_resource_with_its_own_host_restarts_when_that_host_is_killed(lab: Lab) 
     (running,) = sleepers(lab, 1)
     assert host in set(parents(running)) - shared
     lab.kill(1, ["daemon"])
-    quorate_output(
-        lab, 2, "group", "move", "app", "--to", "node2", "--wait"
-    )  # the new service has found the host again
+    quorate_output(lab, 2, "group", "move", "app", "--to", "node2", "--wait")  # the new daemon has found the host again
     assert (len(sleepers(lab, 1)), len(sleepers(lab, 2))) == (0, 1)
     quorate_output(lab, 2, "group", "move", "app", "--to", "node1", "--wait")
     (again,) = sleepers(lab, 1)
@@ -249,7 +247,7 @@ def test_resource_type_is_told_of_renames_dependencies_moves_and_deletion(lab: L
 
 
 def test_explain_names_the_limit_that_a_program_reached_or_no_node_can_enforce(lab: Lab) -> None:
-    """The control groups of this machine decide which of the two messages appears."""
+    """The cgroups of this machine decide which of the two messages appears."""
     forks = "/bin/sh -c 'sleep 5 & sleep 5 & sleep 5 & wait'"
     takes = f"{sys.executable} -I -S -c 'bytearray(200 << 20)'"
     quorate_output(lab, 1, "group", "create", "small", "--preferred", "node1,node2")
@@ -352,7 +350,7 @@ def test_groups_and_resources_keep_their_state_when_the_whole_cluster_restarts(
     assert sleepers(lab, 1) + sleepers(lab, 2) == []
     for number in (1, 2):
         lab.power_on(number, CLI_ARGV)
-    # The status proves nothing at first: the database still has the state from before the restart.
+    # The status proves nothing at first: the store still has the state from before the restart.
     until("the group runs again", lambda: bool(sleepers(lab, 1) + sleepers(lab, 2)), TIMEOUT_S)
     assert len(sleepers(lab, 1) + sleepers(lab, 2)) == 1
     until("both nodes are admitted again", lambda: len(incarnations_up(lab) - previous) == 2, TIMEOUT_S)

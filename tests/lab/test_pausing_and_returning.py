@@ -47,7 +47,7 @@ def test_paused_node_keeps_its_group_and_vote_and_stays_paused_after_a_restart(l
     assert group(lab, 1) == ("online", "node2")
     quorate_output(lab, 1, "node", "pause", "node2")
     assert group(lab, 2) == ("online", "node2")
-    # With two voters every change needs both votes. The paused node also answers, and has the new data.
+    # With two voters every change needs both votes. The paused node also responds, and has the new data.
     quorate_output(lab, 1, "group", "create", "later")
     assert voters_up(lab) == ["node1", "node2"]
     until("it has the change", lambda: quorate(lab, 2, "group", "show", "later").returncode == 0, TIMEOUT_S)

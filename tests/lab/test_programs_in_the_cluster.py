@@ -72,7 +72,7 @@ print(cluster.state()["node"])
 """
 
 
-def test_example_of_the_page_goes_on_counting_after_a_restart_of_the_service_and_a_move(
+def test_example_of_the_page_keeps_counting_after_a_daemon_restart_and_a_move(
     three_machines: Cluster,
 ) -> None:
     cluster = three_machines
@@ -103,7 +103,7 @@ def test_example_of_the_page_goes_on_counting_after_a_restart_of_the_service_and
 
 @pytest.fixture
 def redis_directory() -> Iterator[Path]:
-    """A folder with the settings and data of redis, which the user redis can reach."""
+    """A directory with the settings and data of redis, which the user redis can reach."""
     with tempfile.TemporaryDirectory(prefix="ocf", ignore_cleanup_errors=True) as name:
         directory = Path(name)
         directory.chmod(0o755)

@@ -163,7 +163,7 @@ echo "{SHARED_MOUNT_POINT}/$HOSTNAME /var/log/quorate none bind" >/etc/fstab
 mount /var/log/quorate
 systemctl daemon-reload
 """
-"""The logs are in the shared folder, so that the report of a failure has the last lines before each power loss."""
+"""The logs are in the shared directory, so that a failure report has the last lines before each power loss."""
 FILL_DISK = f"""
 mount --mkdir {disk_path("disk")} /srv/disk
 install -d -o postgres /srv/disk/data
@@ -338,7 +338,7 @@ def record(lab: Lab, group: Group) -> Path:
 
 
 def query(lab: Lab, group: Group, statement: str) -> list[str]:
-    """Return the answer that a client gets from the database of a group."""
+    """Return the response that a client gets from the database of a group."""
     source = f"host={group.address} port={group.port} user=postgres connect_timeout=2 tcp_user_timeout=5000"
     words, answer = (f"{PROGRAMS}/psql", source, "-XAtqc", statement), list[str]()
 
@@ -352,7 +352,7 @@ def query(lab: Lab, group: Group, statement: str) -> list[str]:
 
 
 def check_answers(lab: Lab, group: Group) -> None:
-    """Check that two nodes have never answered the clients of a group at the same time."""
+    """Check that two nodes have never responded to the clients of a group at the same time."""
     probes = (replace(probe, node=probe.node.partition("/")[0]) for probe in outages.read_probes(record(lab, group)))
     check_one_owner([f"{group.name}: {proof}" for proof in outages.find_split_brain(probes)])
 

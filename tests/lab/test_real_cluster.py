@@ -111,7 +111,7 @@ def test_clients_notice_nothing_while_the_cluster_is_validated(cluster: Cluster)
 
 
 @pytest.mark.soak
-def test_validation_waits_for_a_database_member_that_answers_late(cluster: Cluster) -> None:
+def test_validation_waits_for_an_etcd_member_that_responds_late(cluster: Cluster) -> None:
     def has_asked() -> bool:
         return any(entry.event == "validation" for entry in failover_phases.read_logs(cluster.lab.directory, began_s))
 
@@ -128,21 +128,21 @@ def test_validation_waits_for_a_database_member_that_answers_late(cluster: Clust
 
 
 @pytest.mark.shows("promise 3")
-def test_clients_notice_nothing_when_the_service_of_the_owner_is_killed(cluster: Cluster) -> None:
+def test_clients_notice_nothing_when_the_daemon_of_the_owner_is_killed(cluster: Cluster) -> None:
     with under_watch(cluster):
         machine = cluster.lab.machine(PREFERRED_NODE)
         servers = group_processes(cluster.lab, machine)
         began_s = cluster.lab.kill(PREFERRED_NODE, ["daemon"])
         cluster.until_cluster_had_its_chance(
             PREFERRED_NODE, *cluster.others(PREFERRED_NODE)
-        )  # the new service takes part
+        )  # the new daemon takes part
         cluster.assert_no_interruption(began_s)
         assert group_processes(cluster.lab, machine) == servers, "adopted, not started again"
 
 
 @pytest.mark.soak
-def test_group_stays_online_when_its_service_restarts_without_the_database(cluster: Cluster) -> None:
-    """The new service has no data. The sentinel uses the last report of the old one: the coordinator acknowledges."""
+def test_group_stays_online_when_its_daemon_restarts_without_the_store(cluster: Cluster) -> None:
+    """The new daemon has no data. The sentinel uses the last report of the old one: the coordinator acknowledges."""
     with under_watch(cluster):
         servers = group_processes(cluster.lab, cluster.lab.machine(PREFERRED_NODE))
         began_s = boot_time_s()
@@ -187,7 +187,7 @@ def test_clients_notice_nothing_when_the_coordinator_fails_on_another_node(
 
 
 @pytest.mark.conformance("MB-05", "FO-01", "MB-13")
-def test_group_ends_and_fails_over_when_sentinel_service_and_host_are_killed(cluster: Cluster) -> None:
+def test_group_stops_and_fails_over_when_sentinel_daemon_and_host_are_killed(cluster: Cluster) -> None:
     with under_watch(cluster):
         began_s = cluster.lab.kill(PREFERRED_NODE, ["sentinel", "daemon", "host"])
         cluster.until_ended(PREFERRED_NODE)

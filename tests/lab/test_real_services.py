@@ -39,7 +39,7 @@ case $1 in
   status) pgrep -xf 'sleep 86431' || exit 3 ;;
 esac
 """
-"""Starts its service as many agents do. `su -` asks systemd for a login session, with a control group of its own."""
+"""Starts its service as many agents do. `su -` asks systemd for a login session, with a cgroup of its own."""
 
 
 @pytest.fixture(scope="module")
@@ -58,7 +58,7 @@ def shell(lab: Lab, node: int, command: str) -> str:
 
 
 def install(lab: Lab, files: dict[str, str]) -> None:
-    """Write executable files on all machines. A name without a folder is a unit."""
+    """Write executable files on all machines. A name without a directory is a unit."""
     paths = {name if "/" in name else f"/etc/systemd/system/{name}": text for name, text in files.items()}
     writes = "; ".join(f"printf %s {shlex.quote(text)} >{path}; chmod +x {path}" for path, text in paths.items())
     for node in NODES:
@@ -239,7 +239,7 @@ def test_neither_su_in_a_script_nor_a_later_settings_file_lets_a_unit_outlive_th
 
 
 @variant
-def test_unit_agent_script_and_job_keep_their_processes_during_a_silence(lab: Lab) -> None:
+def test_unit_agent_script_and_job_keep_their_processes_during_a_network_outage(lab: Lab) -> None:
     unit = "[Service]\nExecStart=sleep 86427\nRestart=always\n"
     install(lab, {"calm.service": unit, "/usr/local/bin/with-su": SU_SCRIPT})
     short = "--is-alive-poll-interval-ms 200"
@@ -268,7 +268,7 @@ def test_unit_agent_script_and_job_keep_their_processes_during_a_silence(lab: La
 
 
 @pytest.mark.soak
-def test_unit_with_a_watchdog_of_systemd_is_killed_during_a_silence_and_starts_again(lab: Lab) -> None:
+def test_unit_with_a_systemd_watchdog_is_killed_in_a_network_outage_and_starts_again(lab: Lab) -> None:
     install(lab, {"watched.service": "[Service]\nExecStart=sleep 86428\nWatchdogSec=600\n"})
     with group(lab, "watched --type systemd:watched"):
         lab.partition_all()
@@ -341,7 +341,7 @@ KILL, STOP = signal.SIGKILL, signal.SIGSTOP
         pytest.param({SENTINEL: STOP, HELPER: STOP, GUARD: STOP}, id="host", marks=pytest.mark.soak),
     ],
 )
-def test_service_that_was_started_with_su_is_ended_by_one_survivor(lab: Lab, signals: dict[bytes, int]) -> None:
+def test_service_that_was_started_with_su_is_stopped_by_one_survivor(lab: Lab, signals: dict[bytes, int]) -> None:
     install(lab, {"/usr/local/bin/with-su": SU_SCRIPT})
     assert "session-" in shell(lab, 3, "systemd-run -qP su - nobody -s /bin/sh -c 'cat /proc/self/cgroup'")
     with group(lab, "daemon --type generic_script --set script=/usr/local/bin/with-su --set user=root"):

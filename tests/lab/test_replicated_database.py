@@ -80,7 +80,7 @@ def test_no_acknowledged_commit_is_lost_when_the_primary_moves_or_loses_power(sc
 
 
 @variant
-def test_new_primary_goes_on_alone_if_no_replica_can_follow_it(scenario: Scenario) -> None:
+def test_new_primary_continues_alone_if_no_replica_can_follow_it(scenario: Scenario) -> None:
     target = "node2" if primary_of(scenario) != "node2" else "node3"
 
     def filter_packets(rules: str) -> None:
@@ -106,12 +106,12 @@ def shell_on(scenario: Scenario, node: object, command: str) -> str:
 
 
 def answer_of(scenario: Scenario, node: object, statement: str) -> str:
-    """Return what the server on a node answers, also if it is an error."""
+    """Return the response of the server on a node, also if it is an error."""
     return shell_on(scenario, node, f'ADDRESS=127.0.0.1; {PSQL} "{statement}" 2>&1 || true')
 
 
 @variant
-def test_primary_and_replicas_keep_their_processes_during_a_silence(scenario: Scenario) -> None:
+def test_primary_and_replicas_keep_their_processes_during_a_network_outage(scenario: Scenario) -> None:
     trial, lab = FaultInjector(scenario, "db", random.Random(1)), scenario.lab
     trial.wait_for_replicas()
     previous = primary_of(scenario)
@@ -197,7 +197,7 @@ def test_primary_runs_on_during_an_upgrade_of_its_node_and_can_move_afterwards(s
 
 
 @pytest.mark.soak
-def test_replicas_get_a_new_authority_with_the_keys_of_the_cluster(scenario: Scenario) -> None:
+def test_replicas_get_a_new_ca_with_the_keys_of_the_cluster(scenario: Scenario) -> None:
     trial = FaultInjector(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     primary, question = primary_of(scenario), "SELECT issuer_dn FROM pg_stat_replication JOIN pg_stat_ssl USING (pid)"
@@ -268,7 +268,7 @@ def test_commit_in_strict_mode_never_has_only_one_copy(scenario: Scenario) -> No
             write = f'ADDRESS=127.0.0.1; timeout --signal KILL 7 {PSQL} "CREATE TABLE waited ()"; echo $?'
             assert shell_on(scenario, primary, write) == "137\n", "the other replica does not count"
             assert answer_of(scenario, primary, "SELECT count(*) > 0 FROM written") == "t\n"
-            shell_on(scenario, member, f"rm -r {DISK}/data")  # it gets no copy while the primary relies on it
+            shell_on(scenario, member, f"rm -r {DISK}/data")  # it gets no base backup while the primary relies on it
         finally:
             shell_on(scenario, member, "nft delete table ip test")
         scenario.wait_until("commits go on", lambda: answer_of(scenario, member, "TABLE waited") == "", 90)
@@ -340,7 +340,7 @@ def test_replicas_follow_the_data_of_pg_upgrade_and_the_way_back(scenario: Scena
 
 
 @pytest.mark.soak
-def test_tablespace_works_on_all_replicas_and_in_a_new_copy(scenario: Scenario) -> None:
+def test_tablespace_works_on_all_replicas_and_in_a_new_base_backup(scenario: Scenario) -> None:
     trial, directory = FaultInjector(scenario, "db", random.Random(1)), f"{DISK}/disk/space"
     trial.wait_for_replicas()
     primary = primary_of(scenario)
@@ -408,7 +408,7 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
         scenario.cli(1, "group", "stop", "db", "--wait")
         for node in ("node1", "node2", "node3"):
             shell(node, f"rm -r {DISK}/data")
-            scenario.lab.kill(node, ["host"])  # a standby would not notice it at once
+            scenario.lab.kill(node, ["host"])  # a standby would not notice it immediately
         scenario.cli(1, "group", "start", "db")
         proposed = "quorate resource delete 'postgres'"
         scenario.wait_until(

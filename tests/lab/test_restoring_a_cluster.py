@@ -36,7 +36,7 @@ def lab(three_nodes: Lab) -> Lab:
 
 
 def groups(lab: Lab, number: int) -> dict[str, str]:
-    """Return the groups with their states, as the replica of a node has them."""
+    """Return the groups with their states, as the cache of a node has them."""
     return {group["name"]: group["state"] for group in shown(lab, "group", "list", on=number).get("groups", ())}
 
 
@@ -151,7 +151,7 @@ def test_checkpoint_files_are_restored_before_the_resource_starts(lab: Lab, tmp_
 
 
 @pytest.mark.soak
-def test_damaged_database_member_is_rebuilt_without_a_command(lab: Lab) -> None:
+def test_corrupt_etcd_member_is_rebuilt_without_a_command(lab: Lab) -> None:
     """Its file is truncated while the node is down. Etcd exits again and again."""
     stop(lab, 3)
     (database,) = (lab.directory / "node3").rglob("store/node-3/member/snap/db")

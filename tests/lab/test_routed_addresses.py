@@ -232,7 +232,7 @@ def test_pause_of_30_s_stops_nothing_with_the_recommended_lease(cluster: Routed)
     assert cluster.holders("192.0.2.13", *NODES) == ["node1"]
 
 
-def test_router_sends_nothing_to_a_copy_that_fails_its_health_check_or_a_check_of_its_node(cluster: Routed) -> None:
+def test_router_skips_an_instance_that_fails_its_health_check_or_a_check_of_its_node(cluster: Routed) -> None:
     address = "192.0.2.15"
     cluster.start_birds("client", *NODES)
     for node in NODES:

@@ -43,7 +43,7 @@ def states(cluster: Cluster, node: str) -> dict[str, str]:
 
 
 @pytest.mark.shows("promise 3")
-def test_silence_of_all_networks_restarts_only_the_group_that_forbids_a_suspension(cluster: Cluster) -> None:
+def test_outage_of_all_networks_restarts_only_the_group_that_forbids_a_suspension(cluster: Cluster) -> None:
     with (
         open_connection(cluster, PREFERRED_NODE) as send,
         program_group(cluster, "strict", PREFERRED_NODE, "/bin/sleep 86390", "suspend_timeout_s=0"),
@@ -132,9 +132,7 @@ def left_s(cluster: Cluster) -> list[float]:
     ("lease_s", "still_s"), [pytest.param(7, 3, marks=variant), pytest.param(35, 30, marks=pytest.mark.soak)]
 )
 @pytest.mark.timeout(300)
-def test_node_that_stands_still_within_a_longer_lease_keeps_its_group(
-    cluster: Cluster, lease_s: int, still_s: int
-) -> None:
+def test_node_that_stalls_within_a_longer_lease_keeps_its_group(cluster: Cluster, lease_s: int, still_s: int) -> None:
     with with_setting(cluster, "lease_ms", str(1000 * lease_s), ""):
         until("the leases are long", lambda: min(left_s(cluster)) > lease_s - 1)
         began_s = cluster.lab.freeze(PREFERRED_NODE)
@@ -149,7 +147,7 @@ def elections_ms(cluster: Cluster) -> set[int]:
 
 @pytest.mark.soak
 @pytest.mark.timeout(300)
-def test_profile_changes_and_the_database_members_follow_while_clients_are_served(cluster: Cluster) -> None:
+def test_profile_changes_and_the_etcd_members_follow_while_clients_are_served(cluster: Cluster) -> None:
     with with_setting(cluster, "profile", "wide", cluster.lab.plan.profile):
         began_s = boot_time_s()
         until("all members have the new timings", lambda: elections_ms(cluster) == {1000}, 90.0)
@@ -186,7 +184,7 @@ def test_routes_leave_a_dead_network_long_before_the_suspicion_time_of_a_long_le
 @pytest.mark.soak
 @pytest.mark.needs("podman", "redis")
 @pytest.mark.parametrize(("name", "program"), [("container", b"/bin/sleep\x009999"), ("redis", b"redis-server")])
-def test_type_keeps_its_process_during_a_silence(name: str, program: bytes, tmp_path: Path) -> None:
+def test_type_keeps_its_process_during_a_network_outage(name: str, program: bytes, tmp_path: Path) -> None:
     """These types need prepared machines. A new lab ends the shared cluster, so this test is the last one."""
     options = [*options_of(name, tmp_path), *(("--acceptable-loss", "any") if name == "redis" else ())]
     with namespaced("silent") as scenario:

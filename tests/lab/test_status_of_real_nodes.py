@@ -88,7 +88,7 @@ def lose(cluster: Cluster, node: str) -> None:
 
 
 def client_of(cluster: Cluster, node: str) -> OpenedCluster:
-    """Return a client of the service on this node. It is much faster than a command for each request."""
+    """Return a client of the daemon on this node. It is much faster than a command for each request."""
     return open_cluster(f"unix:{seen_from_here(cluster.lab, node, '/run/quorate/service.sock')}")
 
 

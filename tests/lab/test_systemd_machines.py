@@ -31,7 +31,7 @@ UNIT = (
 def lab() -> Iterator[Lab]:
     """Two nodes with systemd, which form a cluster."""
     with with_systemd("systemd", 2) as made:
-        made.bootstrap(lambda _: None).bring_up()  # it returns before node2 answers
+        made.bootstrap(lambda _: None).bring_up()  # it returns before node2 responds
         until("node2 is up", lambda: node_states(made, 2) == {"node1": "up", "node2": "up"}, TIMEOUT_S)
         yield made
 
@@ -156,7 +156,7 @@ def test_sentinel_ends_a_unit_whose_resource_host_was_killed(lab: Lab) -> None:
     )
 
 
-def test_unit_ends_if_all_processes_of_quorate_are_killed_at_once(lab: Lab) -> None:
+def test_unit_stops_if_all_processes_of_quorate_are_killed_at_once(lab: Lab) -> None:
     here = owner(lab)
     ended = "while systemctl -q is-active clock; do sleep 0.1; done; echo ended"
     assert output(lab, "sh", "-c", f"systemctl kill -s KILL --kill-who=all quorate; {ended}", on=here) == "ended"

@@ -204,7 +204,7 @@ def test_redis_that_is_started_on_a_suspended_node_is_stopped(lab: Lab) -> None:
         until_whole(lab, "cache")
 
 
-def test_container_with_copies_is_reported_and_stopped_after_podman_restart(lab: Lab) -> None:
+def test_cloned_container_is_reported_and_stopped_after_podman_restart(lab: Lab) -> None:
     for node in NODES:
         shell(lab, node, f"{IMAGE}; rm /etc/containers/containers.conf")  # these machines have only cgroup v2
     cluster(lab, "add box --instances 3 --container localhost/box:1 'command=/bin/sleep 86433' stop_grace_s=0")

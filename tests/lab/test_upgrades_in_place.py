@@ -29,7 +29,9 @@ def upgrade(cluster: Cluster, count: int) -> None:
 @pytest.mark.parametrize(
     ("count", "busy"), [(2, 0), pytest.param(18, 8, marks=[pytest.mark.soak, pytest.mark.timeout(600)])]
 )
-def test_no_lease_ends_and_no_answer_is_missing_during_upgrades(three_machines: Cluster, count: int, busy: int) -> None:
+def test_no_lease_expires_and_no_response_is_missing_during_upgrades(
+    three_machines: Cluster, count: int, busy: int
+) -> None:
     with under_watch(three_machines):
         lab, began_s = three_machines.lab, boot_time_s()
         logs, programs = NodeLogs(lab.directory), group_processes(lab, lab.machine(PREFERRED_NODE))

@@ -23,7 +23,7 @@ PROGRAM = "/var/lib/quorate/bin/etcd"
 
 
 def install(cluster: Cluster, node: int, program: Path) -> None:
-    """Replace the etcd of a machine as a package does: the running process keeps the former file."""
+    """Replace the etcd of a machine as a package does: the running process keeps the previous file."""
     target = seen_from_here(cluster.lab, node, PROGRAM)
     target.parent.mkdir(exist_ok=True)
     shutil.copy(program, target.with_name("new"))
@@ -52,7 +52,7 @@ def test_members_restart_one_by_one_with_a_newer_etcd_and_never_with_a_wrong_one
             install(cluster, node, old)
             with seen_from_here(lab, node, "/etc/quorate/node.toml").open("a") as settings:
                 settings.write(f'etcd = "{PROGRAM}"\n')
-            scenario.cli(1, "node", "upgrade", f"node{node}", "--wait")  # the new service reads the setting
+            scenario.cli(1, "node", "upgrade", f"node{node}", "--wait")  # the new daemon reads the setting
         until("all nodes report their version", lambda: versions(cluster) == {read_binary_version(old)}, TIMEOUT_S)
 
         def assert_refused(program: Path) -> None:

@@ -1,4 +1,4 @@
-"""Virtual machines of libvirt on the nodes of a lab, without the help of the processor for virtualization."""
+"""Virtual machines of libvirt on the nodes of a lab, without hardware virtualization."""
 
 from __future__ import annotations
 

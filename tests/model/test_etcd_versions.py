@@ -12,7 +12,7 @@ from quorate.model.quorum.etcd_versions import EtcdVersions, check_etcd_upgrade
     [
         ("3.4", "3.4.23 3.4.23", "3.4.45", None),
         ("3.4", "3.4.23 3.4.23", "3.5.16", None),
-        ("3.4", "3.5.30 3.4.23", "3.4.23", None),  # a way back, as long as one member has the former series
+        ("3.4", "3.5.30 3.4.23", "3.4.23", None),  # a way back, as long as one member has the previous series
         ("3.4", "3.4.23 3.4.23", "3.6.14", "3.5.26 or a later 3.5"),
         ("3.4", "3.5.30 3.5.30", "3.6.14", "3.5.26 or a later 3.5"),  # a witness host still runs 3.4
         ("3.5", "3.5.16 3.5.16", "3.4.23", "3.5.26 or a later 3.5"),

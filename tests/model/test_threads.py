@@ -1,4 +1,4 @@
-"""Values can be decoded and encoded in several threads at once."""
+"""Values can be decoded and encoded in several threads concurrently."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ async def has_ended(work: asyncio.Task[None]) -> bool:
     return work.done()
 
 
-async def test_lasting_silence_delays_work_only_once_and_the_next_one_delays_it_until_it_ends() -> None:
+async def test_lasting_outage_delays_work_only_once_and_the_next_delays_it_until_it_ends() -> None:
     context = at_risk()
     first = asyncio.create_task(context.defer_to_leases())
     assert not await has_ended(first)

@@ -1,4 +1,4 @@
-"""The log of the service: lines in JSON that programs can read, and a log level."""
+"""The log of the daemon: lines in JSON that programs can read, and a log level."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Regular checks of the service happen soon after each step."""
+"""Regular checks of the daemon happen soon after each step."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from quorate.node.context import MAX_CHECK_WAIT_S
 
 
 @pytest.mark.usefixtures("in_virtual_time")
-async def test_task_checks_again_if_the_service_took_a_step_during_its_check(tmp_path: Path) -> None:
+async def test_task_checks_again_if_the_daemon_took_a_step_during_its_check(tmp_path: Path) -> None:
     context = SmallNode(tmp_path).context
     asyncio.get_running_loop().call_soon(context.wake_waiting_tasks)
     await context.wait_for_next_check(0.0)

@@ -1,4 +1,4 @@
-"""How the service uses the database: the keys of one cluster, and a defined outcome for every failure."""
+"""How the daemon uses the store: the keys of one cluster, and a defined outcome for every failure."""
 
 from __future__ import annotations
 
@@ -60,16 +60,14 @@ def store(memory: MemoryStore) -> PrefixedStore:
 # ---------------------------------------------------------------- one cluster's keys
 
 
-async def test_keys_get_the_prefix_of_the_cluster_only_in_the_database(
-    store: PrefixedStore, memory: MemoryStore
-) -> None:
+async def test_keys_get_the_prefix_of_the_cluster_only_in_the_store(store: PrefixedStore, memory: MemoryStore) -> None:
     await store.commit([KeyAbsent("a")], [Put("a", b"1"), Put("dir/b", b"2")])
     assert [item.key for item in memory.engine.read(prefixes=[""]).items] == ["/quorate/c1/a", "/quorate/c1/dir/b"]
     assert [item.key for item in (await store.read(keys=["a"], prefixes=["dir/"])).items] == ["a", "dir/b"]
     assert [item.key for item in (await store.read(prefixes=[""])).items] == ["a", "dir/b"]
 
 
-async def test_only_answered_requests_are_measured(memory: MemoryStore) -> None:
+async def test_only_requests_with_a_response_are_measured(memory: MemoryStore) -> None:
     measured = Measurements().store_latency
     store = PrefixedStore(memory.client(), "/quorate/c1/", measured)
     await store.commit([], [Put("a", b"1")])
@@ -135,7 +133,7 @@ async def test_watch_reports_only_changes_of_its_cluster_and_ends_when_closed(
 
 
 @pytest.mark.usefixtures("in_virtual_time")
-async def test_answered_request_returns_its_result_and_a_time_of_sending(store: PrefixedStore) -> None:
+async def test_request_with_a_response_returns_its_result_and_a_time_of_sending(store: PrefixedStore) -> None:
     before = boot_time_s()
     outcome = await execute_request(store, READ, HASTY)
     assert isinstance(outcome, ResponseOutcome)
@@ -174,7 +172,7 @@ async def test_failed_read_is_reported_as_not_executed(memory: MemoryStore, faul
 
 
 class Raising:
-    """A database that always fails with one error. The twin can raise some of these errors only for all its clients."""
+    """A store that always fails with one error. The fake can raise some of these errors only for all its clients."""
 
     def __init__(self, problem: StoreError) -> None:
         self._problem = problem
@@ -201,17 +199,17 @@ class Raising:
         (StoreAlarm("CORRUPT"), UnknownOutcome()),
     ],
 )
-async def test_every_error_of_the_database_becomes_a_defined_outcome(problem: StoreError, commit: object) -> None:
+async def test_every_error_of_the_store_becomes_a_defined_outcome(problem: StoreError, commit: object) -> None:
     assert await execute_request(Raising(problem), COMMIT, HASTY) == commit
     assert await execute_request(Raising(problem), READ, HASTY) == NotExecutedOutcome()
 
 
 @pytest.mark.parametrize("request_", [READ, COMMIT])
 @pytest.mark.parametrize("problem", [StoreUnavailable("no"), StoreRefused("no"), StoreAlarm("CORRUPT")])
-async def test_outcome_of_a_request_that_fails_at_once_is_returned_after_a_pause(
+async def test_outcome_of_a_request_that_fails_immediately_is_returned_after_a_pause(
     monkeypatch: pytest.MonkeyPatch, problem: StoreError, request_: ReadRequest | CommitRequest
 ) -> None:
-    """The run loop asks again when it has an outcome. Without a pause it would overload a database with an alarm."""
+    """The run loop retries when it has an outcome. Without a pause it would overload a store with an alarm."""
     monkeypatch.setattr(store_link, "RETRY_DELAY_S", 3600.0)
     asking = asyncio.create_task(execute_request(Raising(problem), request_, HASTY))
     for _ in range(20):
@@ -229,7 +227,7 @@ def test_revisions_of_a_key_do_not_change_when_its_prefix_is_removed() -> None:
 
 
 @pytest.mark.usefixtures("in_virtual_time")
-async def test_answer_after_the_time_limit_counts_from_when_its_request_was_sent(store: PrefixedStore) -> None:
+async def test_response_after_the_timeout_counts_from_when_its_request_was_sent(store: PrefixedStore) -> None:
     """A disk that was slow for a moment once ended the groups of healthy nodes whose heartbeats were blocked."""
     asked, again = list[float](), asyncio.Event()
 
@@ -241,7 +239,7 @@ async def test_answer_after_the_time_limit_counts_from_when_its_request_was_sent
             asked.append(boot_time_s())
             if len(asked) > 1:
                 again.set()
-                await asyncio.Event().wait()  # only the first request is answered, and late
+                await asyncio.Event().wait()  # only the first request gets a response, and late
             await again.wait()
             return await store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
 

@@ -29,7 +29,7 @@ A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/b
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    """One node that runs the former version, and has a group that is online."""
+    """One node that runs the previous version, and has a group that is online."""
     package = build_package(tmp_path_factory.mktemp("packages"), PREVIOUS, "--local")
     with with_systemd("package", 1) as made:
         execute(made, 1, "rm -f /var/lib/man-db/auto-update")  # the index of all manuals takes seconds

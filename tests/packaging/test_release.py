@@ -59,7 +59,7 @@ def release(clone: Path) -> Path:
 
 @pytest.fixture(scope="module")
 def program(release: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The folder of the program, from the RPM."""
+    """The directory of the program, from the RPM."""
     directory = tmp_path_factory.mktemp("rpm")
     shell(f"cd {directory}; rpm2archive -n - <$(ls {release}/*.rpm) | tar -x")
     return directory / "usr/lib/quorate/package"

@@ -81,7 +81,7 @@ def until_clients_are_served(lab: Lab) -> None:
 
 @contextlib.contextmanager
 def always_served(lab: Lab) -> Iterator[None]:
-    """Fail if one of the requests of a client, five in each second, gets no answer during this block."""
+    """Fail if one of the requests of a client, five in each second, gets no response during this block."""
     ended = threading.Event()
 
     def ask() -> list[bool]:
@@ -131,7 +131,7 @@ def lab(request: pytest.FixtureRequest, package: Path, tmp_path_factory: pytest.
         yield made
 
 
-def test_cluster_goes_from_debian_12_to_13_node_by_node_while_its_group_answers(package: Path, tmp_path: Path) -> None:
+def test_cluster_goes_from_debian_12_to_13_node_by_node_while_its_group_responds(package: Path, tmp_path: Path) -> None:
     system = make_system(tmp_path, "bookworm")
     sources = system / "etc/apt/sources.list"
     sources.write_text(sources.read_text().replace("bookworm", "trixie"))
@@ -158,7 +158,7 @@ def test_cluster_goes_from_debian_12_to_13_node_by_node_while_its_group_answers(
         assert execute(lab, 1, "quorate incident list") == incidents
 
 
-def test_python_of_the_package_has_the_authorities_and_time_zones_of_the_machine(lab: Lab) -> None:
+def test_python_of_the_package_has_the_cas_and_time_zones_of_the_machine(lab: Lab) -> None:
     trial = (
         "import os, ssl, zoneinfo; zoneinfo.ZoneInfo('Europe/Berlin'); "
         "print(len(os.listdir(ssl.get_default_verify_paths().capath)))"
@@ -175,7 +175,7 @@ def test_service_moves_and_drains_as_the_tutorial_says(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("end", ["stop", "reboot", "power loss"])
-def test_service_goes_on_when_its_machine_ends_and_the_machine_comes_back(lab: Lab, end: str) -> None:
+def test_service_continues_when_its_machine_stops_and_the_machine_comes_back(lab: Lab, end: str) -> None:
     execute(lab, 1, "quorate cluster set quarantine_threshold=0")  # the same nodes fail again and again
     ended = owner(lab, 1)
     other = ended % 3 + 1

@@ -36,7 +36,7 @@ A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/b
 
 
 def previous_sources(directory: Path, commit: str) -> Path:
-    """Return a folder with the earlier release, which uses the libraries of this environment."""
+    """Return a directory with the earlier release, which uses the libraries of this environment."""
     directory.mkdir()
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=True).stdout
     subprocess.run(["tar", "-x"], cwd=directory, input=archive, check=True)
@@ -45,7 +45,7 @@ def previous_sources(directory: Path, commit: str) -> Path:
 
 
 def versions(lab: Lab, asked: int, of: str = "version") -> dict[str, str]:
-    """Return the version of each node that is up, as one node reports them. Return nothing if it does not answer."""
+    """Return the version of each node that is up, as one node reports them. Return nothing if it does not respond."""
     output = execute(lab, asked, "quorate node list --json || echo '{}'")
     nodes = json.loads(output).get("nodes", ()) if output.startswith("{") else ()
     return {node["name"]: node[of] for node in nodes if node["state"] == "up"}

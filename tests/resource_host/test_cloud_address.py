@@ -1,4 +1,4 @@
-"""The resource type Cloud Address: its rules in virtual time, and the providers' real commands against twins."""
+"""The resource type Cloud Address: its rules in virtual time, and the providers' real commands against fakes."""
 
 from __future__ import annotations
 

@@ -30,9 +30,9 @@ mkdir -p /run/crun
 mount -t tmpfs none /run/crun
 PATH="$0:$PATH" exec "$@"
 """
-"""Gives a host what systemd gives it: shared mounts, and control groups of version 2.
+"""Gives a host what systemd gives it: shared mounts, and cgroup v2.
 
-Killed containers leave folders in /run/crun, which must not be those of this machine.
+Killed containers leave directories in /run/crun, which must not be those of this machine.
 """
 
 
@@ -66,7 +66,7 @@ def write_podman(directory: Path) -> Path:
 
 @contextlib.contextmanager
 def short_directory() -> Iterator[Path]:
-    """A folder with a short name, as Podman demands."""
+    """A directory with a short name, as Podman demands."""
     with tempfile.TemporaryDirectory(prefix="box", ignore_cleanup_errors=True) as made:
         yield Path(made)
 

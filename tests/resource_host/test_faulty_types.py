@@ -120,7 +120,7 @@ def own_host(directory: Path) -> Iterator[HostUnderTest]:
 
 @pytest.fixture
 def directory(tmp_path: Path) -> Iterator[Path]:
-    """The folder of a resource host. What its type has started is ended, as the next host of this name would do."""
+    """The directory of a resource host. What its type has started is killed, as the next host of this name would do."""
     yield tmp_path
     with contextlib.suppress(FileNotFoundError):
         group = Path((tmp_path / "own-r.group").read_text())

@@ -447,7 +447,9 @@ def test_user_who_keeps_a_copy_of_the_mount_in_a_namespace_does_not_prevent_the_
 
 
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
-def test_sentinel_ends_the_copy_of_a_user_and_only_names_that_of_root(disk: tuple[str, str], tmp_path: Path) -> None:
+def test_sentinel_removes_the_mount_copy_of_a_user_and_only_names_that_of_root(
+    disk: tuple[str, str], tmp_path: Path
+) -> None:
     device, number = disk[0], file_systems.device_number(disk[0])
     mount("--mkdir", device, tmp_path / "data")
     with waiting(*AS_NOBODY, "unshare", "-Urm", *STUBBORN) as user, waiting("unshare", "-m", *STUBBORN) as root:

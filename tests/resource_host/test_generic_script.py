@@ -109,7 +109,7 @@ def test_daemon_of_a_script_runs_until_the_resource_is_taken_offline(host: HostU
 
 @pytest.mark.root
 @pytest.mark.parametrize("sandbox_too", [False, True])
-def test_script_whose_daemon_was_killed_fails_at_once_and_starts_again(
+def test_script_whose_daemon_was_killed_fails_immediately_and_starts_again(
     host: HostUnderTest, tmp_path: Path, *, sandbox_too: bool
 ) -> None:
     service = host.connect()
@@ -124,7 +124,7 @@ def test_script_whose_daemon_was_killed_fails_at_once_and_starts_again(
 
 
 @pytest.mark.root
-def test_script_that_does_not_end_is_killed_at_its_time_limit(host: HostUnderTest, tmp_path: Path) -> None:
+def test_script_that_does_not_exit_is_killed_at_its_timeout(host: HostUnderTest, tmp_path: Path) -> None:
     service = host.connect()
     slow = service_of(tmp_path, start_timeout_ms=300)
     (tmp_path / "service").write_text("#!/bin/sh\n[ $1 != start ] || sleep 86400\n")

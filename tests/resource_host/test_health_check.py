@@ -29,7 +29,7 @@ HOUR_MS = 3_600_000
 
 @asynccontextmanager
 async def http_server(*statuses: int, delay_s: float = 0.0) -> AsyncIterator[tuple[str, list[int]]]:
-    """Answer each request with the next status, and then always with the last one. Yield the URL and the answers."""
+    """Respond to each request with the next status, then always with the last one. Yield the URL and the responses."""
     answered: list[int] = []
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -104,7 +104,7 @@ async def test_check_fails_if_it_does_not_pass_within_the_time_for_the_start() -
         assert (await states_until_failed(with_check(url, start_ms=50)))[-1] == ("failed", "HTTP status 503", False)
 
 
-async def test_new_or_changed_check_is_tried_at_once_and_other_changes_do_not_disturb_it() -> None:
+async def test_new_or_changed_check_runs_immediately_and_other_changes_do_not_disturb_it() -> None:
     async with http_server(200, 404) as (url, answered):
         spec, processes = with_check(url, interval_ms=HOUR_MS), MemoryProcesses(World())
         async with repeating(spec) as (check, results):
@@ -118,7 +118,7 @@ async def test_new_or_changed_check_is_tried_at_once_and_other_changes_do_not_di
     assert answered == [200, 404]
 
 
-async def test_slow_answer_passes_within_the_time_limit_and_fails_after_it() -> None:
+async def test_slow_response_passes_within_the_timeout_and_fails_after_it() -> None:
     async with http_server(200, delay_s=5.5) as (
         url,
         _,

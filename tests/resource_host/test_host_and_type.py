@@ -73,7 +73,7 @@ def test_embedded_failure_can_recover_and_a_lock_ends_when_the_resource_stops(ho
 
 
 @pytest.mark.root
-def test_type_hears_of_a_deletion_although_its_host_is_ended_at_once(host: HostUnderTest, tmp_path: Path) -> None:
+def test_type_hears_of_a_deletion_although_its_host_is_stopped_immediately(host: HostUnderTest, tmp_path: Path) -> None:
     service, heard = host.connect(), tmp_path / "heard"
     bring_online(service, replace(open_misbehaving("HearsEverything"), stored_properties={"file": str(heard)}))
     service.send(Close("r", deleted=True))

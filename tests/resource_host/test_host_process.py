@@ -23,7 +23,7 @@ from real_nodes.host_under_test import (
     wait_until_ended,
 )
 from real_nodes.real_processes import wait_until
-from user_folders import Directories
+from user_directories import Directories
 
 from quorate.adapters.encryption import generate_key, read_keyring_file
 from quorate.adapters.process.output import MAX_LINES_PER_PERIOD
@@ -222,7 +222,7 @@ def test_resources_end_with_the_lease_and_can_start_again_with_a_new_lease(tmp_p
         page.write(1, boot_time_s() + 600)
         service.send(Online("r", 1))
         service.state(ReportedState.ONLINE)
-        # The lease of another incarnation gives no right to resources of the former one.
+        # The lease of another incarnation gives no right to resources of the previous one.
         page.write(2, boot_time_s() + 600, stop_timeout_s=60.0)
         service.state(ReportedState.OFFLINE)
 
@@ -250,9 +250,7 @@ def test_host_exits_with_all_programs_if_a_resource_does_not_stop_after_the_leas
 @pytest.mark.conformance("RM-05")
 @pytest.mark.root
 @pytest.mark.parametrize("vice", ["BlocksOnline", "IgnoresCancel", "RefusesToStop"])
-def test_host_exits_and_records_the_call_if_a_resource_type_exceeds_its_time_limit(
-    host: HostUnderTest, vice: str
-) -> None:
+def test_host_exits_and_records_the_call_if_a_resource_type_exceeds_its_timeout(host: HostUnderTest, vice: str) -> None:
     service = host.connect()
     hasty = open_misbehaving(vice, deadlock_timeout_ms=400)  # only for the call that hangs
     service.send(open_misbehaving(vice))
@@ -328,7 +326,7 @@ def test_resource_is_reported_offline_only_after_terminate_has_finished(host: Ho
 
 @pytest.mark.root
 def test_resource_that_is_opened_twice_runs_only_once(host: HostUnderTest) -> None:
-    """A service can die after it has sent `Online`. The next service must learn of it."""
+    """A daemon can die after it has sent `Online`. The next daemon must learn of it."""
     first = host.connect()
     first.send(open_misbehaving("SlowOpen"), Online("r", 1))
     second = host.connect()
@@ -373,7 +371,7 @@ def test_program_starts_only_if_the_sentinel_accepts_its_process(tmp_path: Path)
 
 
 @pytest.mark.root
-def test_program_does_not_start_if_the_sentinel_does_not_answer(tmp_path: Path) -> None:
+def test_program_does_not_start_if_the_sentinel_does_not_respond(tmp_path: Path) -> None:
     with HostUnderTest(tmp_path, "--holdings", str(tmp_path / "nobody.sock")) as host:
         service = host.connect()
         service.send(open_program("sleep 86400"), Online("r", 1))

@@ -75,10 +75,10 @@ def test_ipv4_address_comes_online_with_lease_protection_unless_it_is_in_use(
 
 
 @pytest.mark.root
-def test_answer_of_another_interface_of_the_owner_is_no_conflict(
+def test_response_of_another_interface_of_the_owner_is_no_conflict(
     cable: tuple[Namespace, Namespace], tmp_path: Path
 ) -> None:
-    """Linux answers for its addresses on all interfaces, and two of them can be on one switch."""
+    """Linux responds for its addresses on all interfaces, and two of them can be on one switch."""
     owner, _ = cable
     for command in ("link add n0 up type veth peer n1", "link set n1 up", "address add 198.51.100.1/24 dev n0"):
         run("ip", "-n", owner.name, *command.split())

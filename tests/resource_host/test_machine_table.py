@@ -102,7 +102,7 @@ def test_online_request_during_a_stop_is_carried_out_afterwards() -> None:
     assert effects == [CallOnline(), CallTerminate(), CallOnline()]
 
 
-def test_start_or_stop_without_progress_is_terminated_after_its_time_limit() -> None:
+def test_start_or_stop_without_progress_is_terminated_after_its_timeout() -> None:
     resource, _ = play(ONLINE)
     assert next_tick_time(resource) == 180
     resource, _ = play(ProgressReported("step"), resource=resource, now_s=100)

@@ -87,7 +87,7 @@ def test_network_file_system_is_released_when_no_process_sees_it_any_more(
 
 
 @variant
-def test_resource_fails_if_the_server_does_not_answer_and_ends_without_the_server(
+def test_resource_fails_if_the_server_does_not_respond_and_stops_without_the_server(
     service: ServiceEnd, server: Server, tmp_path: Path
 ) -> None:
     service.send(server.opened(tmp_path / "data"), Online("r", 1))

@@ -164,7 +164,7 @@ def dns_server(directory: Path, port: int) -> Iterator[None]:
 
 
 def addresses(port: int, name: str = "www") -> list[str]:
-    """Return all IPv4 and IPv6 addresses that the DNS server has for a name, or that it does not answer."""
+    """Return all IPv4 and IPv6 addresses that the DNS server has for a name, or that it does not respond."""
     found = list[str]()
     for kind in ("A", "AAAA"):
         query = ("dig", "@127.0.0.1", "-p", str(port), "+short", "+tries=1", "+time=1", f"{name}.example.test", kind)
@@ -236,7 +236,7 @@ def test_refusal_of_the_dns_server_is_reported_and_the_resource_stays_online(
 
 @pytest.mark.needs("bind")
 @pytest.mark.root
-def test_missing_dns_server_is_reported_until_it_answers_and_does_not_delay_a_stop(
+def test_missing_dns_server_is_reported_until_it_responds_and_does_not_delay_a_stop(
     service: ServiceEnd, tmp_path: Path
 ) -> None:
     port = free_port()

@@ -123,7 +123,7 @@ async def test_own_type_can_fail_but_cannot_change_the_node(
 
 
 @pytest.mark.slow
-async def test_type_that_does_not_answer_in_time_is_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_type_that_does_not_respond_in_time_is_killed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("QUORATE_ROOT", str(tmp_path))
     types_directory().mkdir(parents=True)
     pipe = tmp_path / "pipe"
@@ -162,7 +162,7 @@ def test_nodes_that_ask_at_the_same_time_do_not_take_each_other_for_the_user(
     for one in asking:
         assert one.stdin is not None
         one.stdin.write(question)
-        one.stdin.close()  # the program begins at the end of the question
+        one.stdin.close()  # the program starts at the end of the request
     answers = list[dict[str, Any]]()
     for one in asking:
         with one:

@@ -57,7 +57,7 @@ SLOW_S = 60.0
 """Some agents wait a whole second again and again, until their service has started or stopped."""
 
 
-def test_metadata_of_an_agent_become_properties_and_time_limits() -> None:
+def test_metadata_of_an_agent_become_properties_and_timeouts() -> None:
     found = parse_metadata(METADATA, "web")
     assert found.description == "A web server"
     assert [(one.name, one.required, one.default, one.choices) for one in found.parameters] == [
@@ -90,7 +90,7 @@ def test_type_name_without_an_agent_or_unit_is_unknown(name: str) -> None:
 
 
 class Copies:
-    """An agent that manages several copies of a service, in memory. It can promote the service unless `fails`."""
+    """An agent that manages several instances of a service, in memory. It can promote the service unless `fails`."""
 
     def __init__(self, *, fails: bool) -> None:
         self.fails = fails
@@ -147,13 +147,13 @@ async def test_agent_that_is_not_installed_lets_its_group_try_another_node(first
 
 
 @pytest.mark.parametrize("name", ["linbit:drbd", "heartbeat:galera", "heartbeat:conntrackd", "pacemaker:ping"])
-def test_agent_that_needs_several_copies_is_refused(name: str) -> None:
+def test_agent_that_needs_several_instances_is_refused(name: str) -> None:
     with pytest.raises(UnknownType, match=f"the agent {name.partition(':')[2]} only "):
         find_type(f"ocf:{name}")
 
 
 @pytest.mark.needs("ocf")
-def test_unknown_agent_is_refused_if_it_talks_to_its_other_copies() -> None:
+def test_unknown_agent_is_refused_if_it_talks_to_its_other_instances() -> None:
     assert unsupported_agent_reason("own", {"start", "promote", "notify"})
     assert not unsupported_agent_reason("own", {"start", "promote"})
     kind = agent_type("ocf:heartbeat:pgsql")
@@ -174,14 +174,14 @@ def host(tmp_path: Path) -> Iterator[HostUnderTest]:
 
 @pytest.fixture
 def data() -> Iterator[Path]:
-    """A folder that services of other users can reach."""
+    """A directory that services of other users can reach."""
     with tempfile.TemporaryDirectory(prefix="ocf", ignore_cleanup_errors=True) as directory:
         Path(directory).chmod(0o755)
         yield Path(directory)
 
 
 def in_sandboxes(host: HostUnderTest) -> list[int]:
-    """Return the processes in the sandboxes of a host, without the first process of each."""
+    """Return the processes in the sandboxes of a host, without the init process of each."""
     namespaces: dict[int, str] = {}
     for entry in Path("/proc").iterdir():
         with contextlib.suppress(OSError):
@@ -205,7 +205,7 @@ def free_port() -> int:
 
 
 def answers(port: int, request: bytes) -> bytes:
-    """Return what a service answers. Return nothing if no program listens."""
+    """Return the response of a service. Return nothing if no program listens."""
     with contextlib.suppress(ConnectionRefusedError), socket.create_connection(("127.0.0.1", port), 5) as link:
         link.sendall(request)
         return link.recv(100)
@@ -251,7 +251,7 @@ SERVICES = {
 @pytest.mark.needs("ocf", "nginx", "postgresql")
 @pytest.mark.root
 @pytest.mark.parametrize("name", SERVICES)
-def test_service_of_an_agent_answers_until_it_is_taken_offline(host: HostUnderTest, data: Path, name: str) -> None:
+def test_service_of_an_agent_responds_until_it_is_taken_offline(host: HostUnderTest, data: Path, name: str) -> None:
     prepare, request, expected = SERVICES[name]
     port = free_port()
     service = host.connect()
@@ -290,7 +290,7 @@ version of PostgreSQL."""
 @variant
 @pytest.mark.root
 def test_postgresql_of_debian_runs_with_the_command_of_the_how_to(tmp_path: Path) -> None:
-    """The page had left out the settings, which Debian keeps in another folder."""
+    """The page had left out the settings, which Debian keeps in another directory."""
     (command,) = re.findall(r"sudo (quorate resource create db (?:.*\\\n)*.*)", PAGE.read_text())
     (installed,) = Path("/usr/lib/postgresql").iterdir()
     words = shlex.split(command.replace("/15/", f"/{installed.name}/"))
@@ -353,7 +353,7 @@ def test_agent_says_why_no_node_can_run_its_service(host: HostUnderTest, data: P
 
 @pytest.mark.needs("ocf", "nginx", "postgresql")
 @pytest.mark.root
-def test_time_limit_of_an_agent_is_a_property_that_its_failure_names(host: HostUnderTest) -> None:
+def test_timeout_of_an_agent_is_a_property_that_its_failure_names(host: HostUnderTest) -> None:
     service, values = host.connect(), {"startdelay": "3600", "mondelay": "0", "stopdelay": "0"}
     name = f"slow-{os.getpid()}"  # the agent keeps its state in a file with this name
     service.send(Open("r", "ocf:heartbeat:Delay", name, {**values, "start_timeout_ms": 300}), Online("r", 1))

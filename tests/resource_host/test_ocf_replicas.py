@@ -1,4 +1,4 @@
-"""Replicas that OCF agents run: real agents on three nodes in memory, with the real answers of their services."""
+"""Replicas that OCF agents run: real agents on three nodes in memory, with the real responses of their daemons."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ TYPE: Final = "ocf-replicated:heartbeat:Stateful"
 
 
 class Nodes:
-    """The replicas of the resource `db` on three nodes, and what their services report about them."""
+    """The replicas of the resource `db` on three nodes, and what their daemons report about them."""
 
     def __init__(self, world: NodeInMemory, directory: Path, end: contextlib.ExitStack) -> None:
         (self.resource,) = world.view.resources

@@ -91,7 +91,7 @@ async def test_failed_checks_count_only_after_the_outage() -> None:
 
 
 @pytest.mark.parametrize("gap_s", [0.1, 500.0])
-async def test_disk_that_answers_no_read_hangs_unless_there_is_an_outage(tmp_path: Path, gap_s: float) -> None:
+async def test_disk_that_responds_to_no_read_hangs_unless_there_is_an_outage(tmp_path: Path, gap_s: float) -> None:
     os.mkfifo(disk := tmp_path / "disk")  # nobody writes, so a reader waits
     hangs = list[str]()
     watch = DiskMonitor(str(disk), 60.0, after(*USUAL, gap_s, lease_s=600.0, now_s=boot_time_s()), hangs.append)

@@ -37,7 +37,7 @@ def example() -> str:
 
 @pytest.fixture
 def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The folder of own types on a node that has none yet."""
+    """The directory of own types on a node that has none yet."""
     monkeypatch.setenv("QUORATE_ROOT", str(tmp_path))
     types_directory().mkdir(parents=True)
     return types_directory()
@@ -59,7 +59,7 @@ async def test_example_of_the_page_works_and_passes_all_checks(directory: Path) 
 
 
 def test_changed_type_counts_after_it_was_read_again(directory: Path) -> None:
-    """The event loop of the service calls `find`, and must not wait for the code of others."""
+    """The event loop of the daemon calls `find`, and must not wait for the code of others."""
     (directory / "static_site.py").write_text(example())
     types = InstalledTypes()
     known = types.find("static_site")
@@ -196,7 +196,7 @@ class Own(WellBehaved):
 def test_type_is_loaded_once_and_again_at_the_next_start_after_its_file_has_changed(
     directory: Path, tmp_path: Path
 ) -> None:
-    """The cluster service and the resource host run on."""
+    """The daemon and the resource host keep running."""
     path, trace = directory / "own.py", tmp_path / "trace"
     with HostUnderTest(tmp_path, name="own-1") as host:
         service = host.connect()
@@ -228,7 +228,7 @@ SLOW_CLOSE = """
 
 @pytest.mark.root
 def test_host_that_is_stopped_lets_a_type_finish_closing(directory: Path, tmp_path: Path) -> None:
-    """The service stops the host of a deleted resource right after it has told it to close the resource."""
+    """The daemon stops the host of a deleted resource right after it has told it to close the resource."""
     trace = tmp_path / "trace"
     (directory / "own.py").write_text((OWN + SLOW_CLOSE).replace("TRACE", str(trace)))
     with HostUnderTest(tmp_path, name="own-1") as host:

@@ -82,7 +82,7 @@ async def test_takeover_never_creates_or_empties_a_database(tmp_path: Path) -> N
         await replica.create()
     assert os.listdir(tmp_path) == []  # noqa: PTH208 - no method of a path in a coroutine
 
-    # Somebody has restored a backup where a deleted resource had begun a copy.
+    # Somebody has restored a backup where a deleted resource had begun a base backup.
     (tmp_path / "n1").mkdir()
     (tmp_path / "n1/PG_VERSION").write_text(f"{VERSION}\n")
     (tmp_path / "n1.incomplete").write_text("a former resource")
@@ -179,7 +179,7 @@ async def test_lock_file_of_an_interrupted_start_does_not_prevent_the_next_one(r
 
 @pytest.mark.needs("postgresql")
 @pytest.mark.root
-async def test_old_lock_file_does_not_force_a_full_copy(replicas: Replicas) -> None:
+async def test_old_lock_file_does_not_force_a_base_backup(replicas: Replicas) -> None:
     await replicas.start(2)
     await replicas.sealed_positions(2)
     await ask(1, "SET synchronous_commit = local; CREATE TABLE unsent (id int)")
@@ -300,7 +300,7 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     extension = "CREATE EXTENSION pg_stat_statements; SELECT count(*) > 0 FROM pg_stat_statements"
     assert await ask(1, extension) == "CREATE EXTENSION\nt\n"
 
-    # Another database is not replaced. A copy that was interrupted does not count.
+    # Another database is not replaced. A base backup that was interrupted does not count.
     await second.create()
     with pytest.raises(CannotComeOnlineHere, match="another database"):
         await second.rebuild(at(1))
@@ -351,14 +351,14 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     assert created is not None
     assert {position.data for position in sealed.values()} == {created.data}
 
-    # The former primary does not fit any more. It gets only the differences.
+    # The previous primary does not fit any more. It gets only the differences.
     await first.stand_by(at(newest))
     assert not await first.fits()
     await first.rebuild(at(newest))
     assert await first.fits()
     assert "getting a base backup" not in lines_of(first)
 
-    # A planned move: the next primary has everything before the former one has ended.
+    # A switchover: the next primary has everything before the previous one has stopped.
     await replicas[newest].acknowledge_by(("n1", f"n{other}"), 1)
     await writers.more()
     await replicas[newest].offline()
@@ -398,7 +398,7 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
         while await first.position() is None:  # noqa: ASYNC110 - the server reads its log
             await asyncio.sleep(0.01)
 
-    # After a deletion of the resource, the data of a former replica can begin anew.
+    # After a deletion of the resource, the data of a previous replica can begin anew.
     await first.offline()
     await second.offline()
     await second.create()

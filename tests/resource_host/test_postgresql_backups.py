@@ -241,7 +241,7 @@ async def test_new_cluster_restores_from_a_repository_and_writes_only_after_a_ha
 
 
 @pytest.mark.soak
-async def test_replica_gets_its_copy_from_a_backup_and_else_from_the_primary(replicas: Replicas) -> None:
+async def test_replica_gets_its_base_backup_from_the_repository_and_else_from_the_primary(replicas: Replicas) -> None:
     repository = use_repository(replicas, rebuild_from_backup=True)
     change(replicas[2], wal_directory=str(replicas.directory / "log"))
     await begin(replicas)

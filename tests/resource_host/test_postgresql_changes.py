@@ -1,4 +1,4 @@
-"""PostgreSQL takes changes while it runs, and copes with full pools, stalled replicas, failed copies and slots."""
+"""PostgreSQL takes changes while it runs, and handles full pools, stalled replicas, failed base backups and slots."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ async def test_commits_wait_for_two_copies_and_never_have_fewer_than_required(re
     await replicas[3].offline()
     commit = await commit_that_waits(2)
     await watch_until(replicas[2], 2, "SELECT count(*) FROM t2", "0")
-    await replicas[1].acknowledge_by(("n2",), 2)  # n3 needs a new copy, and two copies are required
+    await replicas[1].acknowledge_by(("n2",), 2)  # n3 needs a new base backup, and two copies are required
     assert not commit.done(), "one copy is not enough"
     await replicas[1].acknowledge_by(("n2",), 1)
     assert await commit == "CREATE TABLE\n"
@@ -254,7 +254,7 @@ async def test_new_minor_version_is_pending_until_the_restart(
 
 @pytest.mark.needs("postgresql")
 @pytest.mark.root
-async def test_replica_follows_and_gets_a_copy_while_clients_use_all_connections(replicas: Replicas) -> None:
+async def test_replica_follows_and_gets_a_base_backup_while_clients_use_all_connections(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
     for replica in (first, second):
         change(replica, settings=[SMALL, "max_connections=6"])
@@ -319,7 +319,7 @@ def test_lag_is_the_age_of_the_oldest_change_that_a_replica_lacks() -> None:
 
 @pytest.mark.needs("postgresql")
 @pytest.mark.root
-async def test_copies_use_the_directory_for_the_log_and_their_failures_spare_the_primary(
+async def test_base_backups_use_the_wal_directory_and_their_failures_spare_the_primary(
     replicas: Replicas, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     first, second, log = replicas[1], replicas[2], replicas.directory / "log2"
@@ -379,7 +379,7 @@ async def test_hanging_archive_command_does_not_make_a_stop_wait_for_its_limit(r
 @pytest.mark.needs("postgresql")
 @variant
 @pytest.mark.root
-async def test_hanging_disk_is_noticed_although_the_server_answers(replicas: Replicas, tmp_path: Path) -> None:
+async def test_hanging_disk_is_noticed_although_the_server_responds(replicas: Replicas, tmp_path: Path) -> None:
     first, second, disk, image = replicas[1], replicas[2], replicas.directory / "disk", tmp_path / "image"
     disk.mkdir()
     await execute("truncate", "--size=200M", str(image))
@@ -487,7 +487,7 @@ async def test_subscriber_gets_every_row_once_through_a_failover_and_a_move(
 
 
 def test_interrupted_check_of_a_disk_leaves_no_foreign_file_in_a_tablespace(tmp_path: Path) -> None:
-    """After a power loss, such a file kept the former primary from getting a new copy."""
+    """After a power loss, such a file kept the previous primary from getting a new base backup."""
     data, space = tmp_path / "data", tmp_path / "space"
     for directory in (data / "pg_tblspc", space / "PG_15_1"):
         directory.mkdir(parents=True)

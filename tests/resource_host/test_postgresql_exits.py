@@ -46,8 +46,8 @@ async def replicas() -> AsyncIterator[Replicas]:
 @pytest.mark.needs("postgresql")
 @variant
 @pytest.mark.root
-async def test_replica_that_has_missed_two_promotions_in_one_wal_file_gets_a_new_copy(replicas: Replicas) -> None:
-    """With an archive, a promotion renames the last file of the former timeline, and no replica can get it any more."""
+async def test_replica_that_missed_two_promotions_in_one_wal_file_gets_a_new_base_backup(replicas: Replicas) -> None:
+    """With an archive, a promotion renames the last file of the previous timeline, so no replica can get it."""
     first, second = replicas[1], replicas[2]
     change(first, settings=["shared_buffers=16MB", "archive_mode=on", "archive_command=/bin/true"])
     await replicas.start(2)
@@ -85,7 +85,7 @@ def test_end_of_each_timeline_is_sent_from_the_first_file_of_the_next(
     assert primary.can_stream_to(ReplicaPosition("data", (1, place))) == fits
 
 
-def test_replica_gives_up_only_after_a_long_time_in_which_the_primary_answers() -> None:
+def test_replica_gives_up_only_after_a_long_time_in_which_the_primary_responds() -> None:
     stall = lag.StallDetector(0.0)
     stall.record(
         WalStatus(
@@ -157,7 +157,7 @@ async def test_killed_query_is_named_and_does_not_count_against_the_node(
 @pytest.mark.needs("postgresql")
 @variant
 @pytest.mark.root
-async def test_copy_is_given_up_if_the_primary_has_removed_the_wal_that_makes_it_whole(replicas: Replicas) -> None:
+async def test_base_backup_is_given_up_if_the_primary_has_removed_the_wal_that_it_needs(replicas: Replicas) -> None:
     second = replicas[2]
     await replicas.start(2)
     await second.terminate()

@@ -50,7 +50,7 @@ GRANT USAGE ON SCHEMA mine TO PUBLIC;
 ALTER DATABASE postgres SET search_path = mine, pg_catalog;
 REVOKE ALL ON DATABASE postgres FROM PUBLIC;
 REVOKE ALL ON LANGUAGE plpgsql FROM PUBLIC"""
-"""Reverses every switch that a user can set, makes every time limit 1 ms, and takes away the usual rights."""
+"""Reverses every switch that a user can set, makes every timeout 1 ms, and takes away the usual rights."""
 
 
 @pytest.fixture
@@ -60,7 +60,7 @@ async def replicas() -> AsyncIterator[Replicas]:
 
 
 async def position_of(replica: Postgresql) -> ReplicaPosition:
-    """Ask a replica as the resource host does, until it knows its position."""
+    """Query a replica as the resource host does, until it knows its position."""
     async with asyncio.timeout(TIMEOUT_S):
         while (position := await replica.position()) is None:  # noqa: ASYNC110 - the server reads its log
             await asyncio.sleep(0.01)
@@ -105,7 +105,7 @@ async def test_limit_for_transactions_does_not_apply_to_the_resource(replicas: R
 
 
 async def test_statement_that_the_server_cancels_is_repeated(replicas: Replicas) -> None:
-    """The proof that commits wait runs with a time limit of 5 ms, which once let a promotion fail."""
+    """The proof that commits wait runs with a timeout of 5 ms, which once let a promotion fail."""
     await replicas.start(2)
     session = await replicas[1]._server.session()
     await session.execute("CREATE TEMPORARY SEQUENCE attempt")
@@ -146,7 +146,7 @@ async def test_silent_replica_says_why_and_takes_corrected_properties(replicas: 
     assert second.problem() == ""
 
 
-async def test_readers_and_paused_replay_do_not_keep_a_sealed_replica_from_answering(replicas: Replicas) -> None:
+async def test_readers_and_paused_replay_do_not_keep_a_sealed_replica_from_responding(replicas: Replicas) -> None:
     for node in (1, 2, 3):
         change(replicas[node], settings=["shared_buffers=16MB", "max_standby_streaming_delay=-1"])
     await replicas.start(2, 3)
@@ -241,7 +241,7 @@ async def test_older_copy_of_the_data_does_not_start_as_primary(replicas: Replic
     assert await ask(1, "TABLE later") == "arrived\n"
 
 
-async def test_replica_that_was_promoted_by_hand_never_answers_and_gets_a_new_copy(replicas: Replicas) -> None:
+async def test_replica_promoted_by_hand_never_responds_and_gets_a_new_base_backup(replicas: Replicas) -> None:
     second, third = replicas[2], replicas[3]
     await replicas.start(2, 3)
     for node in (2, 3):

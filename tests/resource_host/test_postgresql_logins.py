@@ -89,7 +89,7 @@ def signed(file: Path, authority: pki.CertificateAndKey, name: str, user: str = 
 
 
 async def check_false_primaries(replicas: Replicas, certificate: Path) -> None:
-    """Let the second replica follow strangers. It must send them neither a password nor a question."""
+    """Let the second replica follow unauthenticated servers. It must send them neither a password nor a query."""
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(certificate)
     for context, answer in ((None, ASK_FOR_PASSWORD), (tls, ASK_FOR_PASSWORD), (tls, WELCOME)):
@@ -144,7 +144,7 @@ def test_longest_description_of_a_primary_fits_into_the_buffer_of_postgresql(pro
     )
 
 
-async def test_strangers_get_no_data_and_no_password_from_replicas(replicas: Replicas) -> None:
+async def test_unauthenticated_peers_get_no_data_and_no_password_from_replicas(replicas: Replicas) -> None:
     first, second = replicas[1], replicas[2]
     change(first, access=["host all,replication all all trust"])
     await first.create()
@@ -244,7 +244,7 @@ async def test_clients_keep_the_certificates_of_the_administrator_and_replicas_s
     assert "password authentication failed" in await refusal(f"{client(site, 'quorate_replication')} password=guess")
     assert "certificate" in await refusal(f"{ROLE} sslmode=require password={second._logins.credentials.passwords[0]}")
 
-    # A changed list of authorities counts without a restart. ALTER SYSTEM does not count, and the status says so.
+    # A changed list of CAs counts without a restart. ALTER SYSTEM does not count, and the status says so.
     other = pki.create_ca("other")
     give(authority, site.certificate + other.certificate + pki.empty_revocation_list(other))
 

@@ -99,7 +99,7 @@ class Shells(MemoryProcesses):
 
 
 class Primary(Server):
-    """Answers as a primary of timeline 2. Timeline 1 has ended in file 3, and the primary writes to file 5."""
+    """Responds as a primary of timeline 2. Timeline 1 has ended in file 3, and the primary writes to file 5."""
 
     @override
     async def query(self, *statements: str, kind: str = "", timeout_s: float = 0) -> list[Row]:
@@ -311,7 +311,7 @@ async def test_data_that_are_not_ready_cannot_be_adopted(tmp_path: Path, file: s
         ({}, None, DataOrigin(number=1, given_up=("7",)), "write", 6),
         ({}, None, DataOrigin(number=2, given_up=("7", "5")), "read", 6),
         ({}, None, DataOrigin(number=1), "read", 6),
-        ({}, None, DataOrigin(used_timeline=3), "read", 6),  # a new group on the folder of a restore
+        ({}, None, DataOrigin(used_timeline=3), "read", 6),  # a new group on the directory of a restore
         ({"timeline": 3}, RepositoryWriter(), DataOrigin(), "missing", 3),
         ({"timeline": 3, "only_reads": True}, RepositoryWriter(), DataOrigin(), "read", 3),
         ({"only_reads": True}, None, DataOrigin(), "read", 0),
@@ -478,7 +478,7 @@ async def test_waiting_archiver_drops_wal_only_above_the_limit_of_its_queue(tmp_
         assert await node.archive(names[0]) == status
 
 
-async def test_rest_of_a_verification_in_a_tablespace_does_not_prevent_a_new_copy(tmp_path: Path) -> None:
+async def test_rest_of_a_verification_in_a_tablespace_does_not_prevent_a_new_base_backup(tmp_path: Path) -> None:
     node, space = Node(tmp_path), tmp_path / "space"
     (space / "restored-a/PG_15_1").mkdir(parents=True)
     (tmp_path / "data.restored-a.incomplete").write_text(f"id\0{space}/restored-a")

@@ -17,7 +17,7 @@ from quorate.sdk.resource_type import ResourceFailed
 from quorate.sdk.testing import run_calls
 
 
-async def test_probes_are_answered_although_many_clients_are_silent() -> None:
+async def test_probes_get_responses_although_many_clients_are_silent() -> None:
     with probe_server.listen(0) as free:
         port = free.getsockname()[1]
     resource = ProbePort(MemoryContext({"port": port}, World()))

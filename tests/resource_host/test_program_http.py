@@ -1,4 +1,4 @@
-"""A program that has sent its request gets the answer, unless it has really left."""
+"""A program that has sent its request gets the response, unless it has really left."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ async def serve(own: socket.socket, answer_after_s: float) -> None:
 
 
 @pytest.mark.parametrize("more", [b"", b"\r\n"])
-async def test_program_that_closes_its_sending_side_gets_a_late_answer(more: bytes) -> None:
+async def test_program_that_closes_its_sending_side_gets_a_late_response(more: bytes) -> None:
     own, program = socket.socketpair()
     with program:
         program.sendall(REQUEST + more)
@@ -38,7 +38,7 @@ async def test_program_that_closes_its_sending_side_gets_a_late_answer(more: byt
         assert program.recv(100).startswith(b"HTTP/1.1 %d " % NO_CONTENT_RESPONSE.status)
 
 
-async def test_nothing_waits_for_the_answer_to_a_program_that_has_left() -> None:
+async def test_nothing_waits_for_the_response_to_a_program_that_has_left() -> None:
     own, program = socket.socketpair()
     with program:
         program.sendall(REQUEST)

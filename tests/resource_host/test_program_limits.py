@@ -1,4 +1,4 @@
-"""Real programs that reach their limits of processes and memory, in control groups of this machine.
+"""Real programs that reach their limits of processes and memory, in cgroups of this machine.
 
 On a machine that cannot enforce a limit, the resource must not start.
 """

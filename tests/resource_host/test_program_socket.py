@@ -176,7 +176,7 @@ def test_program_that_misuses_its_socket_disturbs_no_other_resource(tmp_path: Pa
     bring_online(service, open_program("sleep 86400"))
     idle = [socket.socket(socket.AF_UNIX) for _ in range(50)]
     for one in idle:
-        one.settimeout(60)  # like curl: if the queue was full, Linux would refuse the connection at once
+        one.settimeout(60)  # like curl: if the queue was full, Linux would refuse the connection immediately
         one.connect(str(path))
     waiting = Socket(path)
     waiting.request("GET", "/v1/state")
@@ -198,14 +198,14 @@ def test_program_that_misuses_its_socket_disturbs_no_other_resource(tmp_path: Pa
 
 
 def asked(service: ServiceEnd) -> RequestToCluster:
-    """Return the next request that the host passes on to the service."""
+    """Return the next request that the host passes on to the daemon."""
     found = service.until(lambda report: isinstance(report, RequestToCluster))
     assert isinstance(found, RequestToCluster)
     return found
 
 
 @pytest.mark.root
-def test_request_of_a_program_survives_a_restart_of_the_service(tmp_path: Path, host: HostUnderTest) -> None:
+def test_request_of_a_program_survives_a_restart_of_the_daemon(tmp_path: Path, host: HostUnderTest) -> None:
     service, path = host.connect(), tmp_path / "r.sock"
     bring_online(service, open_program("sleep 86400"), token=4)
     waiting = Socket(path)
@@ -225,7 +225,7 @@ def test_request_of_a_program_survives_a_restart_of_the_service(tmp_path: Path, 
 
 
 @pytest.mark.root
-def test_new_service_learns_the_locks_of_running_programs_only(tmp_path: Path, host: HostUnderTest) -> None:
+def test_new_daemon_learns_the_locks_of_running_programs_only(tmp_path: Path, host: HostUnderTest) -> None:
     service, path = host.connect(), tmp_path / "r.sock"
     bring_online(service, open_program("sleep 86400"))
     for method, name in (("PUT", "a"), ("PUT", "b"), ("DELETE", "a")):

@@ -1,4 +1,4 @@
-"""Only a new report of progress restarts a time limit, and the waits of the built-in types make new reports."""
+"""Only a new report of progress restarts a timeout, and the waits of the built-in types make new reports."""
 
 from __future__ import annotations
 

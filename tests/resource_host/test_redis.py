@@ -85,7 +85,7 @@ async def test_restarted_server_knows_how_old_its_data_are(replicas: tuple[Redis
     """Redis counts from 0 again after a restart. All nodes lose power here, the second one earlier than the first."""
     first, second, _ = replicas
     assert isinstance(second.context, MemoryContext)
-    # The replica stops while it still writes its first copy to the disk.
+    # The replica stops while it still writes its first full resync to the disk.
     second.context.properties = {**second.context.properties, "settings": ["rdb_key_save_delay=500000"]}
     await first.create()
     await promote(first, 1)
@@ -188,7 +188,7 @@ async def test_standby_takes_changed_properties_and_notices_deleted_data(replica
 
 @pytest.mark.needs("redis")
 @pytest.mark.root
-async def test_copy_never_replaces_another_database(replicas: tuple[Redis, Redis, Redis]) -> None:
+async def test_full_resync_never_replaces_another_database(replicas: tuple[Redis, Redis, Redis]) -> None:
     first, second, third = replicas
     assert isinstance(third.context, MemoryContext)
     third.context.properties = {**third.context.properties, "take_over": True}

@@ -52,7 +52,7 @@ async def replicas() -> AsyncIterator[tuple[Redis, Redis, Redis]]:
 
 @contextlib.asynccontextmanager
 async def stranger(handle: Handler, port: int, tls: ssl.SSLContext | None = None) -> AsyncIterator[None]:
-    """Let another program answer at the address that a replica takes for its primary."""
+    """Let another program respond at the address that a replica takes for its primary."""
     connections = list[asyncio.Task[None]]()
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -128,7 +128,7 @@ async def test_listener_and_impostor_get_neither_data_nor_a_password(
     await first.create()
     await promote(first, 1)
     await ask(1, "SET", "copied", "first secret")
-    # Enough for many records of TLS, because some releases of Redis failed only with larger copies.
+    # Enough for many records of TLS, because some releases of Redis failed only with larger resyncs.
     await ask(1, "EVAL", "for n = 1, 50000 do redis.call('SET', n, redis.sha1hex(n)) end", "0")
     heard = bytearray()
     async with stranger(listener(heard, PORT), PORT), stranger(listener(heard, TLS_PORT), TLS_PORT):
@@ -187,7 +187,7 @@ async def test_client_can_neither_act_as_a_replica_nor_repoint_one(replicas: tup
 
 
 async def refusal_of(command: str) -> str:
-    """Return the first line that the first node answers to a command which `redis-cli` would treat specially."""
+    """Return the first line of the first node's response to a command which `redis-cli` would treat specially."""
     reader, writer = await asyncio.open_connection(at(1).address, PORT)
     with contextlib.closing(writer):
         writer.write(b"*2\r\n$4\r\nAUTH\r\n$%d\r\n%s\r\n%s\r\n" % (len(PASSWORD), PASSWORD, command.encode()))

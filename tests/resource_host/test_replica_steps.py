@@ -114,7 +114,7 @@ async def test_step_that_waited_longer_than_a_promotion_does_not_end_the_new_pri
     await instance.close()
 
 
-async def test_sealed_replica_is_ended_with_the_lease(tmp_path: Path) -> None:
+async def test_sealed_replica_is_stopped_with_the_lease(tmp_path: Path) -> None:
     """After a restart of its node, a replica is sealed before it follows anybody. That starts its programs, too."""
     host = QuietHost()
     host.replica_directory = tmp_path
@@ -213,13 +213,13 @@ async def test_new_replica_reports_data_without_using_them_and_then_a_lasting_pr
 
 
 class Copying(Recording):
-    """A replica whose copy from the node `lost` never ends, and that cannot start to follow the node `large`."""
+    """A replica whose resync from node `lost` never ends, and that cannot start following the node `large`."""
 
     source = ""
 
     @override
     async def fits(self) -> bool:
-        return self.source != "hasty"  # this primary has removed what its new copy needs
+        return self.source != "hasty"  # this primary has removed what its new resync needs
 
     @override
     async def stand_by(self, primary: Replica | None) -> None:
@@ -285,10 +285,10 @@ async def test_restart_that_fails_is_reported_as_a_stall_with_its_request(tmp_pa
     assert [(one.request, one.details.stall) for one in reports] == [("", ""), ("", ""), ("a", "no memory"), ("a", "")]
 
 
-async def test_replica_keeps_its_data_for_a_failover_until_its_requested_copy_begins(tmp_path: Path) -> None:
+async def test_replica_keeps_its_data_for_a_failover_until_its_requested_resync_begins(tmp_path: Path) -> None:
     step = ReplicaStep("r", 2, "follow", "n1", request=ReplicaRequest(id="a", number=2, rebuilds=True))
     async with copying(tmp_path) as (take, calls):
-        for _ in range(2):  # a new service repeats the step
+        for _ in range(2):  # a new daemon repeats the step
             report = await take(step)
             assert (report.fits, report.complete, report.request, calls) == (False, True, "", ["terminate"])
         report = await take(ReplicaStep("r", 3, "seal"))
@@ -299,7 +299,7 @@ async def test_replica_keeps_its_data_for_a_failover_until_its_requested_copy_be
 
 
 @pytest.mark.slow
-async def test_copy_reports_its_progress_and_ends_when_its_primary_is_replaced(tmp_path: Path) -> None:
+async def test_resync_reports_its_progress_and_ends_when_its_primary_is_replaced(tmp_path: Path) -> None:
     async with copying(tmp_path) as (take, calls):
         assert (await take(ReplicaStep("r", 2, "rebuild", "lost"))).details.progress == "half"
         report = await take(ReplicaStep("r", 3, "seal"))
@@ -314,7 +314,7 @@ class Unanswering(Recording):
         raise ResourceFailed("no answer")
 
 
-async def test_primary_that_does_not_answer_keeps_its_members(tmp_path: Path) -> None:
+async def test_primary_that_does_not_respond_keeps_its_members(tmp_path: Path) -> None:
     """Otherwise the cluster records that the primary works alone, and no replica may take over when it fails."""
     host = QuietHost()
     host.replica_directory = tmp_path
@@ -359,7 +359,7 @@ async def test_data_are_adopted_once_also_if_the_host_restarts(tmp_path: Path) -
         await instance.close()
 
 
-async def test_new_copy_is_reported_as_fitting_once_so_that_the_service_can_order_the_next(tmp_path: Path) -> None:
+async def test_new_resync_is_reported_as_fitting_once_so_the_daemon_can_order_the_next(tmp_path: Path) -> None:
     async with copying(tmp_path) as (take, _):
         report = await take(ReplicaStep("r", 3, "rebuild", primary="hasty"))
         assert (report.complete, report.fits) == (True, True)

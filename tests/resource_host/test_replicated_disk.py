@@ -1,4 +1,4 @@
-"""The first start, the copies and the refusals of a Replicated Disk, on the twin of DRBD."""
+"""The first start, the resyncs and the refusals of a Replicated Disk, on the fake of DRBD."""
 
 from __future__ import annotations
 
@@ -126,7 +126,7 @@ def test_only_the_changes_are_copied_if_the_notes_of_drbd_are_complete(
         (with_data(99, 20, identity=0), True, "it has changes that the primary lacks"),
     ],
 )
-def test_disk_with_other_data_or_too_little_room_gets_no_copy(
+def test_disk_with_other_data_or_too_little_room_gets_no_resync(
     content: DiskContent, takes_over: bool, reason: str
 ) -> None:
     with pytest.raises(CannotComeOnlineHere, match=reason):
@@ -191,7 +191,7 @@ async def test_data_of_an_earlier_first_start_of_the_same_resource_are_never_rep
     assert newest == before
 
 
-async def test_only_copy_keeps_its_position_if_its_disk_fails_and_it_is_asked_while_it_ends() -> None:
+async def test_only_copy_keeps_its_position_if_its_disk_fails_and_is_queried_as_it_stops() -> None:
     first, _ = pair(Disk(), Disk())
     await start_alone(first)
     fake, before = cast("FakeDevice", first.device), await first.position()
@@ -203,7 +203,7 @@ async def test_only_copy_keeps_its_position_if_its_disk_fails_and_it_is_asked_wh
     assert await first.position() == before
 
 
-async def test_standby_takes_another_disk_at_once() -> None:
+async def test_standby_takes_another_disk_immediately() -> None:
     _, second = pair(Disk(), Disk())
     fake = cast("FakeDevice", second.device)
     await fake.prepare(OURS, keeps_data=False)
@@ -215,7 +215,7 @@ async def test_standby_takes_another_disk_at_once() -> None:
     assert fake.status() is None
 
 
-async def test_standby_says_why_it_gets_no_copy() -> None:
+async def test_standby_says_why_it_gets_no_resync() -> None:
     first, second = pair(Disk(), Disk(), minor=3)
     with pytest.raises(ResourceFailed, match="not online on node1"):
         await second.rebuild(REPLICAS[1])
@@ -225,7 +225,7 @@ async def test_standby_says_why_it_gets_no_copy() -> None:
         await second.rebuild(REPLICAS[1])
 
 
-def test_handler_lets_a_primary_go_on_only_with_the_mark_and_notes_a_failed_disk(tmp_path: Path) -> None:
+def test_handler_lets_a_primary_continue_only_with_the_mark_and_notes_a_failed_disk(tmp_path: Path) -> None:
     def handle(*words: str) -> int:
         return subprocess.run((tmp_path / "handler", *words), check=False).returncode
 

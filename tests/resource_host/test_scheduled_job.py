@@ -94,7 +94,7 @@ def test_schedule_that_cannot_be_followed_is_refused_with_a_reason(schedule: str
 
 
 def context(known: JobRuns | None = None, **given: PropertyValue) -> MemoryContext:
-    """Return the context of a job that runs every second. `known` are the runs of a former owner."""
+    """Return the context of a job that runs every second. `known` are the runs of a previous owner."""
     properties = {"schedule": "* * * * * *", "command_line": "/bin/job", "user": "root", **given}
     made = MemoryContext(resolve_properties(MANIFEST, properties), World())
     if known is not None:
@@ -111,7 +111,7 @@ async def started(made: MemoryContext, count: int = 1) -> None:
     """Wait until the program was started so often."""
     async with asyncio.timeout(60):
         while len(made.processes.started) < count:  # noqa: ASYNC110
-            await asyncio.sleep(0.01)  # the twin reports no start
+            await asyncio.sleep(0.01)  # the fake reports no start
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""A copy has the secrets of its stored resource, and both of its ids hide them."""
+"""An instance has the secrets of its stored resource, and both of its ids mask them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from quorate.model.security.secret import resource_associated_data
 from quorate.resource_host.secret_registry import SecretRegistry
 
 
-def test_secret_of_a_copy_is_hidden_under_the_id_that_its_type_knows() -> None:
+def test_secret_of_an_instance_is_masked_under_the_id_that_its_type_knows() -> None:
     known = SecretRegistry()
     known.add("r@2", "password", ["nobody guesses this"])
     for own in ("r", "r@2"):

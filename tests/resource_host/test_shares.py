@@ -105,7 +105,7 @@ def node(tmp_path: Path) -> Iterator[Node]:
     with image.open("wb") as file:
         file.truncate(32 << 20)
     subprocess.run(("mkfs.ext4", "-q", image), check=True)
-    disk = Path(tempfile.mkdtemp())  # only root can use the folder of pytest
+    disk = Path(tempfile.mkdtemp())  # only root can use the directory of pytest
     disk.chmod(0o755)
     subprocess.run(("mount", "-o", "loop", image, disk), check=True)
     try:
@@ -122,7 +122,7 @@ def node(tmp_path: Path) -> Iterator[Node]:
 @pytest.mark.shows("nfs_share")
 @pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
-def test_nfs_share_leaves_its_disk_at_once_and_remembers_its_clients_there(node: Node) -> None:
+def test_nfs_share_leaves_its_disk_immediately_and_remembers_its_clients_there(node: Node) -> None:
     bring_online(node.service, node.nfs())
     assert node.nfs_client() == "some text"
     assert (node.folder / "written").read_text() == "some text"
@@ -165,7 +165,7 @@ def test_nfs_share_believes_a_user_id_from_an_ordinary_port_only_if_it_is_told_s
 @pytest.mark.shows("samba_share")
 @pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
-def test_samba_share_accepts_only_its_users_and_leaves_its_disk_at_once(node: Node) -> None:
+def test_samba_share_accepts_only_its_users_and_leaves_its_disk_immediately(node: Node) -> None:
     bring_online(node.service, node.samba())
     assert "written" in node.samba_client("games%a $x'y")
     assert "LOGON_FAILURE" in node.samba_client("games%wrong")
@@ -179,7 +179,7 @@ def test_samba_share_accepts_only_its_users_and_leaves_its_disk_at_once(node: No
 
 @pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
-def test_samba_share_tells_strangers_nothing_and_lets_them_try_no_password(node: Node) -> None:
+def test_samba_share_gives_unauthenticated_clients_no_details_and_no_password_tries(node: Node) -> None:
     node.run("ip", "address", "add", f"{ADDRESS}/32", "dev", "lo")
     bring_online(node.service, node.samba(clients=["198.51.100.0/24"]))
     for user in ("%", "unknown%word"):
@@ -202,7 +202,7 @@ def test_neither_clients_nor_users_of_the_node_reach_the_files_that_control_a_se
 @pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
 @pytest.mark.parametrize("kind", ["nfs", "samba"])
-def test_crash_of_the_server_is_reported_at_once(node: Node, kind: str) -> None:
+def test_crash_of_the_server_is_reported_immediately(node: Node, kind: str) -> None:
     bring_online(node.service, getattr(node, kind)())
     servers = [pid for pid in processes_with("QUORATE_RESOURCE=r") if "-F" in Path(f"/proc/{pid}/cmdline").read_text()]
     main = next(pid for pid in servers if int(stat_fields(pid)[1]) not in servers)

@@ -79,7 +79,7 @@ def test_all_running_resources_must_end_when_the_lease_expires(watched: Watched)
 
 
 @pytest.mark.conformance("RM-05")
-def test_call_counts_as_hanging_as_soon_as_its_time_limit_is_over(watched: Watched) -> None:
+def test_call_counts_as_hanging_as_soon_as_its_timeout_expires(watched: Watched) -> None:
     with watched.calls.track("r", "is_alive", 7.0):
         call = watched.calls.longest_running()
         assert call is not None
@@ -89,8 +89,11 @@ def test_call_counts_as_hanging_as_soon_as_its_time_limit_is_over(watched: Watch
 
 @pytest.mark.conformance("RM-05")
 @pytest.mark.parametrize("blocks", [True, False], ids=["blocks the host", "waits"])
-def test_start_keeps_other_resources_waiting_no_longer_than_its_time_limit(watched: Watched, blocks: bool) -> None:
-    """A start may take long, but not block the event loop. The limit counts from the first ping without an answer."""
+def test_start_keeps_other_resources_waiting_no_longer_than_its_timeout(watched: Watched, blocks: bool) -> None:
+    """A start may take long, but not block the event loop.
+
+    The timeout counts from the first ping without a response.
+    """
     with watched.calls.track("r", "online", 7.0, pending=True):
         call = watched.calls.longest_running()
         assert call is not None

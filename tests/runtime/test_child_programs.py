@@ -67,7 +67,7 @@ async def test_missing_program_raises_the_error_of_the_system(run: Run) -> None:
 
 
 @pytest.mark.parametrize("script", ["sleep 600", "exec >&- 2>&-; sleep 600", "while echo; do sleep 0.01; done"])
-async def test_program_is_killed_at_its_time_limit(run: Run, script: str) -> None:
+async def test_program_is_killed_at_its_timeout(run: Run, script: str) -> None:
     ended = await run(ChildProgram(("sh", "-c", script), timeout_s=0.1))
     assert (ended.status, ended.summary) == (None, "did not exit within 0.1 s")
 

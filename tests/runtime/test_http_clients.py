@@ -1,4 +1,4 @@
-"""An HTTP request has a limit for its whole time and for the size of its answer, whatever the server does."""
+"""An HTTP request has a total timeout and a limit for the size of its response, whatever the server does."""
 
 from __future__ import annotations
 
@@ -55,20 +55,20 @@ def get(server: UnfriendlyServer, timeout_s: float = 600.0, *, cuts: bool = Fals
 
 @pytest.mark.slow
 @pytest.mark.parametrize("start", [OK + b"Slow: ", OK + b"\r\n"], ids=["head", "body"])
-async def test_answer_that_drips_ends_at_the_limit_of_the_whole_request(send: Send, start: bytes) -> None:
+async def test_response_that_drips_ends_at_the_timeout_of_the_whole_request(send: Send, start: bytes) -> None:
     with UnfriendlyServer(lambda: dripping(start)) as server, pytest.raises(NoResponse) as raised:
         await send(get(server, 0.3))
     assert raised.value.timed_out
 
 
-async def test_answer_without_end_is_refused_or_cut(send: Send) -> None:
+async def test_endless_response_is_refused_or_truncated(send: Send) -> None:
     with UnfriendlyServer(lambda: flooding(OK + b"\r\n")) as server:
         with pytest.raises(NoResponse, match="larger than 2000 bytes"):
             await send(get(server))
         assert await send(get(server, cuts=True)) == HttpResponse(200, b"x" * 2000)
 
 
-async def test_answer_is_not_unpacked_and_no_proxy_is_used(send: Send, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_response_is_not_unpacked_and_no_proxy_is_used(send: Send, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("http_proxy", "http://127.0.0.1:1")
     monkeypatch.setenv("no_proxy", "")
     packed = gzip.compress(bytes(1_000_000))
@@ -87,7 +87,7 @@ async def test_failure_says_if_the_server_can_have_received_the_request(send: Se
 
 
 async def test_request_that_is_cancelled_at_any_moment_before_tls_leaves_no_socket_open() -> None:
-    with socket.create_server(("127.0.0.1", 0), backlog=128) as listener:  # the kernel accepts, and nobody answers
+    with socket.create_server(("127.0.0.1", 0), backlog=128) as listener:  # the kernel accepts, and nobody responds
         request = HttpRequest("GET", f"https://127.0.0.1:{listener.getsockname()[1]}/", timeout_s=600, max_bytes=1)
         gc.disable()
         try:
@@ -136,7 +136,7 @@ CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
     [OK + b"content-LENGTH: 3\r\n\r\nabc", CHUNKED + b"1;x=y\r\na\r\n2\r\nbc\r\n0\r\nLast: 1\r\n\r\n", OK + b"\r\nabc"],
     ids=["length", "chunks", "until the end"],
 )
-async def test_answer_is_read_in_each_of_its_forms(send: Send, answer: bytes) -> None:
+async def test_response_is_read_in_each_of_its_forms(send: Send, answer: bytes) -> None:
     with UnfriendlyServer(lambda: [answer], hangs_up=True) as server:
         assert await send(get(server)) == HttpResponse(200, b"abc")
 
@@ -154,7 +154,7 @@ async def test_answer_is_read_in_each_of_its_forms(send: Send, answer: bytes) ->
         CHUNKED + b"2\r\nabc\r\n0\r\n\r\n",
     ],
 )
-async def test_answer_that_is_cut_off_or_damaged_is_no_answer(send: Send, answer: bytes) -> None:
+async def test_response_that_is_truncated_or_corrupt_is_no_response(send: Send, answer: bytes) -> None:
     with UnfriendlyServer(lambda: [answer], hangs_up=True) as server, pytest.raises(NoResponse):
         await send(get(server))
 

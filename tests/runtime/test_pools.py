@@ -26,7 +26,7 @@ async def test_full_pool_delays_its_own_tasks_and_those_of_the_pools_within_it_b
     first, second = ThreadLimiter(2, parent=outer), ThreadLimiter(2, parent=outer)
     hanging = [start(first, release) for _ in range(5)]
     await turns()
-    assert len(set(threading.enumerate()) - before) == 2  # threads of former tests may end meanwhile
+    assert len(set(threading.enumerate()) - before) == 2  # threads of previous tests may exit meanwhile
     hanging += [start(second, release) for _ in range(5)]
     await turns()
     assert len(set(threading.enumerate()) - before) == 3
@@ -56,7 +56,7 @@ async def test_abandoned_work_keeps_its_place_until_it_has_ended() -> None:
 
 @pytest.mark.parametrize("rounds", range(6))
 async def test_work_on_a_disk_that_has_just_ended_does_not_hide_a_cancellation(rounds: int) -> None:
-    """Otherwise the task would go on, and the service would wait for it when it stops."""
+    """Otherwise the task would continue, and the daemon would wait for it when it stops."""
     before = set(threading.enumerate())
     task = asyncio.create_task(DiskExecutor("the disk", 100).run(int))
     await asyncio.sleep(0)

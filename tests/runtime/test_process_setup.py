@@ -39,7 +39,7 @@ def test_variables_of_the_site_reach_only_the_object_store(monkeypatch: pytest.M
         } == passed
 
 
-def test_program_leaves_the_cgroup_of_the_service_unless_it_is_urgent(
+def test_program_leaves_the_cgroup_of_the_daemon_unless_it_is_urgent(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(process_setup.TOOLS_CGROUP_VARIABLE, str(tmp_path))
@@ -118,7 +118,7 @@ def test_priority_rises_exactly_if_the_check_says_that_it_can() -> None:
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, start_new_session=True) as child:
         raise_priority(child.pid)
         assert os.getpriority(os.PRIO_PROCESS, child.pid) == (DAEMON_NICE if is_allowed else own)
-    raise_priority(child.pid)  # a service that has crashed at once must not end the sentinel
+    raise_priority(child.pid)  # a daemon that has crashed immediately must not kill the sentinel
     assert os.getpriority(os.PRIO_PROCESS, 0) == own
 
 

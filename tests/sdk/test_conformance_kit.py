@@ -45,7 +45,7 @@ def test_every_built_in_type_and_family_has_a_case_for_the_kit() -> None:
 
 @pytest.mark.parametrize("name", [name for name, case in BY_TYPE.items() if case.in_memory])
 async def test_built_in_type_passes_the_kit_in_memory(name: str) -> None:
-    """tests/lab/test_built_in_types.py runs all built-in types, also those that the twins cannot judge."""
+    """tests/lab/test_built_in_types.py runs all built-in types, also those that the fakes cannot judge."""
     await check_conformance(find_type(name), BY_TYPE[name].properties)
 
 
@@ -144,7 +144,7 @@ def test_settings_of_a_built_in_type_have_a_field_for_every_property(
     assert [entry.name for entry in manifest.properties if not entry.secret] == list(settings.__struct_fields__)
 
 
-async def test_program_that_ends_by_itself_is_reported_as_failed_at_once() -> None:
+async def test_program_that_exits_by_itself_is_reported_as_failed_immediately() -> None:
     outcome = await run_calls(GenericApplication, APPLICATION, World(), "open", "online", "lose")
     assert outcome.failures == (("general", "the program was killed by signal 9"),)
 
@@ -156,7 +156,7 @@ async def test_error_of_a_failed_start_names_the_missing_program() -> None:
 
 
 @pytest.mark.conformance("RT-05")
-async def test_address_in_use_fails_with_the_hardware_address_that_answered() -> None:
+async def test_address_in_use_fails_with_the_hardware_address_that_responded() -> None:
     world = World(answering={"192.0.2.7": "02:00:00:00:00:07"})
     outcome = await run_calls(IpAddress, ADDRESS, world, "online")
     assert isinstance(outcome.problem, ResourceFailed)

@@ -1,4 +1,4 @@
-"""The twins with which authors test their resource types do what the facilities of a host do."""
+"""The fakes with which authors test their resource types do what the facilities of a host do."""
 
 from __future__ import annotations
 

@@ -72,7 +72,7 @@ def test_process_that_ends_during_the_check_is_not_the_program() -> None:
 
 
 async def test_process_of_another_user_is_reported_but_not_ended(stray: tuple[subprocess.Popen[bytes], Path]) -> None:
-    """The PID file can lie in a folder of the user, who can write the number of any process into it."""
+    """The PID file can lie in a directory of the user, who can write the number of any process into it."""
     process, path = stray
     properties: dict[str, PropertyValue] = {"command_line": "sleep 600", "user": "nobody", "pid_file": str(path)}
     found = await run_calls(GenericApplication, properties, World(), "open", "probe", "end_found")

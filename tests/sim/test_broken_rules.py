@@ -1,7 +1,7 @@
-"""Each rule is broken on purpose, and the checkers must notice it: with random seeds, or with a story for this rule.
+"""Each rule is broken on purpose, and the checkers must notice it: with random seeds, or with a scenario for it.
 
-`pytest -rP` prints the seed or the story that showed the broken rule. If a broken rule needs more than `SEEDS` random
-clusters, it has a story in `simulator.scenarios.scenarios`.
+`pytest -rP` prints the seed or scenario that showed the broken rule. If a broken rule needs more than `SEEDS` random
+clusters, it has a scenario in `simulator.scenarios.scenarios`.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ FROM_SILENCES = {
     BrokenRule.SHORTER_RECORD_AT_ONCE: 1,
     BrokenRule.WAIT_FOR_OWN_LEASE: 1,
 }
-"""The same for the rules that random silences and random changes of the lease show."""
+"""The same for the rules that random network outages and random changes of the lease show."""
 
 FROM_EPISODES = {BrokenRule.HEARD_MEANS_WORKING: 0, BrokenRule.WAIT_WITHOUT_EXIT: 32}
 """The same for the rules without which groups stay down."""

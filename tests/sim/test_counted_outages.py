@@ -54,7 +54,7 @@ def test_outage_counts_from_the_end_of_the_lease_if_the_node_returns_or_another_
 
 
 @pytest.mark.parametrize("seed", range(1, 5))
-def test_silence_is_one_incident_and_counts_from_the_last_heartbeat(seed: int) -> None:
+def test_network_outage_is_one_incident_and_counts_from_the_last_heartbeat(seed: int) -> None:
     _, incidents, interruptions = recorded(Options(seed=seed, nodes=3, quiet_after_s=60.0, end_s=90.0))
     (incident,) = incidents.ended.values()
     assert re.fullmatch(

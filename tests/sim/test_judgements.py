@@ -28,13 +28,13 @@ def settled(options: Options = CALM) -> World:
     return world
 
 
-def test_lease_that_expires_although_the_database_is_reachable_is_needless() -> None:
+def test_lease_that_expires_although_the_store_is_reachable_is_needless() -> None:
     world = settled(replace(CALM, nothing_ends=False))
     world.ends(world.nodes[2], "the lease expired")
     assert "node 2 ended all its resources" in judge(world)
 
 
-def test_node_that_could_not_reach_the_database_may_lose_its_lease() -> None:
+def test_node_that_could_not_reach_the_store_may_lose_its_lease() -> None:
     world = settled(replace(CALM, nothing_ends=False))
     world.troubles.interrupt(2)
     world.ends(world.nodes[2], "the lease expired")

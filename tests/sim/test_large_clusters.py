@@ -1,4 +1,4 @@
-"""Clusters with nodes that do not vote: the number of their heartbeats, and a takeover with little processor time."""
+"""Clusters with nodes that do not vote: the number of their heartbeats, and a takeover with little CPU time."""
 
 from __future__ import annotations
 
@@ -43,8 +43,8 @@ def test_average_node_sends_heartbeats_as_if_it_had_less_than_four_peers(nodes: 
 
 
 @pytest.mark.parametrize(("request_s", "timeout_s", "keeps_leases"), [(0.015, 3.5, True), (0.02, 6.0, False)])
-def test_recovery_does_not_keep_a_slow_database_busy(request_s: float, timeout_s: float, keeps_leases: bool) -> None:
-    """If a request takes 20 ms, the renewals alone keep the database fully busy. So leases can end in that case."""
+def test_recovery_does_not_keep_a_slow_store_busy(request_s: float, timeout_s: float, keeps_leases: bool) -> None:
+    """If a request takes 20 ms, the renewals alone keep the store fully busy. So leases can expire in that case."""
     world, coordinator = settled(12, 7)
     world.store.cpu.cost_s = request_s
     for node in world.nodes.values():
@@ -68,7 +68,7 @@ def test_loss_of_a_node_keeps_only_the_coordinator_busy() -> None:
 
 
 @pytest.mark.parametrize("unable", [1, 2])
-def test_next_node_takes_over_if_the_first_candidates_do_not_reach_the_database(unable: int) -> None:
+def test_next_node_takes_over_if_the_first_candidates_do_not_reach_the_store(unable: int) -> None:
     world, coordinator = settled(5, 5)
     for node in sorted(world.nodes.keys() - {coordinator})[:unable]:
         world.media.keep_out(node, 1e6)

@@ -55,7 +55,7 @@ def test_simulation_notices_each_rule_that_is_left_out(broken: Broken) -> None:
 
 @pytest.mark.parametrize("broken", [None, Broken.REMOVE_IN_DOUBT], ids=["whole", "removes in doubt"])
 def test_late_write_of_the_record_cannot_let_a_node_without_a_vote_go_on_alone(broken: Broken | None) -> None:
-    """Six thousand seeds never led to this: node 1 wrote *both*, got no answer, and must take the vote of node 2."""
+    """Six thousand seeds never led to this: node 1 wrote *both*, got no response, and must take the vote of node 2."""
     world = TwoAndWitness(0, broken)
     one, two = world.members.values()
     named = LightWitnessRecord(cluster="c", generation=3, holder=1, claim="1-3")

@@ -46,7 +46,7 @@ ONCE_FAILED: Final = [
 ]
 """The newest first. Some of these failures also have their own test, because a seed gives another run when the drawing
 changes: tests/core/authority/test_cluster_formation.py (122, 294, 376), test_connectivity.py (92), tests/node (93,
-142), test_network_stories.py (470081027)."""
+142), test_network_scenarios.py (470081027)."""
 
 
 def check(simulation: str, seed: int) -> None:

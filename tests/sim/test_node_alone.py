@@ -1,4 +1,4 @@
-"""A node that is alone keeps its lease while its service or its member of the database restarts."""
+"""A node that is alone keeps its lease while its daemon or its etcd member restarts."""
 
 from __future__ import annotations
 

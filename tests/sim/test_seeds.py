@@ -35,7 +35,7 @@ def test_every_guarantee_holds_in_clusters_with_random_failures() -> None:
         (2, {(15, "late thaw"), (15, "kill without thawing")}),
     ],
 )
-def test_every_guarantee_holds_during_silences_and_changes_of_the_lease(
+def test_every_guarantee_holds_during_network_outages_and_changes_of_the_lease(
     seed: int, branches: set[tuple[int, str]]
 ) -> None:
     result = run(draw_with_silences(seed))

@@ -10,7 +10,7 @@ from simulator.replicated_disk.world import Violation, World
 pytestmark = pytest.mark.slow
 
 ONCE_FAILED = (387751374,)
-"""The twin of DRBD gave a new disk only the noted blocks, and so missed those of an interrupted first start."""
+"""The fake of DRBD gave a new disk only the noted blocks, and so missed those of an interrupted first start."""
 
 
 @pytest.mark.parametrize("runs", [100, pytest.param(4000, marks=pytest.mark.soak)])

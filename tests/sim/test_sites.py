@@ -1,4 +1,4 @@
-"""Nodes at different sites: each pair of nodes has its own threshold for silence, and every guarantee still holds."""
+"""Nodes at different sites: each pair of nodes has its own heartbeat timeout, and every guarantee still holds."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ FAR = HeartbeatTiming(0.22, 1.1)
 
 
 def world(seed: int, sites: tuple[int, ...]) -> World:
-    """Return a healthy cluster on two sites, between which a silence may last 1.1 s instead of 0.6 s."""
+    """Return a healthy cluster on two sites, between which an outage may last 1.1 s instead of 0.6 s."""
     made = World(
         Options(
             seed=seed,
@@ -54,7 +54,7 @@ def some(made: World, *, far: bool) -> int:
 def test_silent_node_is_suspected_after_the_threshold_of_its_pair_of_sites(
     seed: int, far: bool, silent_s: float, noticed: bool
 ) -> None:
-    """After a silence between the two thresholds, only a node at the coordinator's site is suspected."""
+    """After an outage between the two thresholds, only a node at the coordinator's site is suspected."""
     made = world(seed, (1, 1, 2, 2, 1))
     before, victim = suspected(made), some(made, far=far)
     made.troubles.affect([victim])

@@ -18,7 +18,7 @@ def member(world: World, node: int) -> MemberRecord:
     return loop.view.authority.members[node].record
 
 
-def test_record_has_the_time_of_the_loss_and_of_the_return_but_not_of_a_short_silence() -> None:
+def test_record_has_the_times_of_loss_and_return_but_not_of_a_short_network_outage() -> None:
     world = World(Options(seed=1, nodes=3, quiet_after_s=60.0, end_s=90.0))
     world.run(10.0)
     node = next(number for number in world.nodes if number != coordinator(world))

@@ -1,4 +1,4 @@
-"""Simulated clusters with a quorum storage: stories, random seeds, and a vote that is not counted."""
+"""Simulated clusters with a quorum storage: scenarios, random seeds, and a vote that is not counted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""No text of a replicated type tells people to delete data: the type cannot know if another copy exists."""
+"""No text of a replicated type tells users to delete data: the type cannot know if another copy exists."""
 
 from __future__ import annotations
 

@@ -41,6 +41,6 @@ def test_every_page_with_a_python_program_is_read_by_a_test() -> None:
 
 
 def test_every_example_is_of_the_kind_that_the_tests_run() -> None:
-    """`tests/lab/test_type_check.py` runs each Python file of the folder."""
+    """`tests/lab/test_type_check.py` runs each Python file of the directory."""
     others = [path.name for path in ROOT.glob("docs/examples/[!._]*") if path.suffix != ".py"]
     assert others == ["ruff.toml"]

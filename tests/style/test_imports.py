@@ -5,6 +5,7 @@ pyproject.toml has the contracts between our own packages; docs/decisions/0002 h
 
 from __future__ import annotations
 
+import ast
 import subprocess
 import sys
 from fnmatch import fnmatchcase
@@ -127,8 +128,8 @@ def test_loading_the_sentinel_loads_no_large_library(graph: grimp.ImportGraph) -
     assert not set(loaded) & set(HEAVY)
 
 
-def test_loading_the_service_loads_no_library_that_it_needs_later_or_never() -> None:
-    """A new service must renew its lease first. It loads these libraries afterwards, in a thread."""
+def test_loading_the_daemon_loads_no_library_that_it_needs_later_or_never() -> None:
+    """A new daemon must renew its lease first. It loads these libraries afterwards, in a thread."""
     program = "import quorate.node.daemon.main, sys; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True).stdout.split()
     assert not {"cryptography", "httpx2"}.intersection(loaded)
@@ -137,7 +138,7 @@ def test_loading_the_service_loads_no_library_that_it_needs_later_or_never() -> 
 @pytest.mark.slow
 @pytest.mark.parametrize("loader", ["_load_server", "_load_forwarder"])
 def test_libraries_that_parse_python_code_are_loaded_by_one_module(loader: str) -> None:
-    """A starting service runs both loaders at once. Python 3.11 raises SystemError if two threads parse code."""
+    """A starting daemon runs both loaders at once. Python 3.11 raises SystemError if two threads parse code."""
     program = f"""
 import ast, builtins, ssl, traceback
 from quorate.node.daemon.api_listeners import {loader} as load
@@ -156,9 +157,9 @@ HttpClient(False)
 
 
 def test_python_modules_are_started_only_by_the_module_programs() -> None:
-    """`python_module_argv` leaves the working folder out of the search path.
+    """`python_module_argv` leaves the working directory out of the search path.
 
-    With Python's `-m` alone, root would run the files of others in that folder.
+    With Python's `-m` alone, root would run the files of others in that directory.
     """
     source = Path(quorate.__file__).parent
     starts = [str(path.relative_to(source)) for path in source.rglob("*.py") if '"-m"' in path.read_text()]
@@ -171,3 +172,17 @@ def test_wheel_has_the_scripts_and_nothing_from_outside_the_package() -> None:
     files = [Path(file.path) for file in WheelBuilder(str(root)).recurse_included_files()]
     assert {root / "src/quorate/start.py", *root.glob("src/**/*.sh")} <= set(files)
     assert [file for file in files if not file.is_relative_to(root / "src/quorate")] == []
+
+
+SLOW_TO_IMPORT = {*HOMES, "asyncio", "hashlib", "importlib", "logging", "ssl", "subprocess"} - {"msgspec"}
+
+
+def test_command_line_imports_inside_a_function_only_what_is_slow_to_import(graph: grimp.ImportGraph) -> None:
+    source, needless = Path(quorate.__file__).parent, list[str]()
+    for path in sorted((source / "cli").rglob("*.py")):
+        for node in ast.walk(ast.parse(path.read_text())):
+            if isinstance(node, ast.ImportFrom) and node.col_offset and node.module in graph.modules:
+                named = {node.module, *(f"{node.module}.{one.name}" for one in node.names)} & graph.modules
+                if SLOW_TO_IMPORT.isdisjoint(named.union(*map(graph.find_upstream_modules, named))):
+                    needless.append(f"{path.relative_to(source)}: {node.module}")
+    assert needless == [], "import it at the top"

@@ -106,7 +106,7 @@ def calls_in(path: Path) -> list[tuple[ast.AST, ast.Call]]:
 
 
 def calls_of(directory: str, name: str) -> Iterator[tuple[ast.AST, ast.Call]]:
-    """Return every call of this function or method below a folder, with the function in which it stands."""
+    """Return every call of this function or method below a directory, with the function in which it stands."""
     for path in parsed():
         for function, call in calls_in(path) if path.is_relative_to(SOURCE / directory) else ():
             if name in {getattr(call.func, "id", ""), getattr(call.func, "attr", "")}:

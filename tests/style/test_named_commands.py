@@ -108,7 +108,7 @@ def test_wrong_command_is_found(page: str) -> None:
 
 
 def test_pages_name_only_scripts_and_options_that_exist() -> None:
-    """Decisions and the changelog may name former ones."""
+    """Decisions and the changelog may name previous ones."""
     readers = {
         "./demo": "src/quorate/demo/__main__.py",
         "./test": "tests/helpers/runner/__main__.py",

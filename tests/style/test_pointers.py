@@ -19,7 +19,7 @@ RULE: Final = re.compile(r"design §4 rules? (\d+)")
 DECISION: Final = re.compile(r"decisions? (0\d{3})")
 MODULE: Final = re.compile(r"`([\w-]+/[\w/-]+\.py)")
 PLACE: Final = re.compile(r"`([\w./-]+(?:/[\w.-]*|\.py|\.toml))(?::([\w.]+))?`")
-"""A file or folder, and perhaps a name in the file: `core/authority/lease.py:Lease.tick`."""
+"""A file or directory, and perhaps a name in the file: `core/authority/lease.py:Lease.tick`."""
 
 ARCHITECTURE: Final = (ROOT / "ARCHITECTURE.md").read_text()
 

@@ -113,7 +113,7 @@ def test_reference_explains_the_states_that_commands_print_and_no_others(page: s
     assert explained == {humanize_identifier(word) for states in STATES[page] for word in get_args(states)}
 
 
-def test_every_state_in_answers_of_the_api_is_in_the_reference() -> None:
+def test_every_state_in_responses_of_the_api_is_in_the_reference() -> None:
     known = [states for page in STATES.values() for states in page]
     modules = [
         import_module(f"quorate.schema.{module.name}") for module in pkgutil.iter_modules(quorate.schema.__path__)

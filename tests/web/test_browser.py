@@ -255,7 +255,7 @@ async def test_dialog_shows_new_consequences_when_something_else_is_chosen(windo
     await expect(dialog.locator("code")).to_contain_text("--to node2")
     await dialog.get_by_role("button", name="Move web").click()
     await expect(dialog).to_have_count(0)
-    await expect(page.locator(".result")).to_contain_text("Move web")  # the dialog closes before the cluster answers
+    await expect(page.locator(".result")).to_contain_text("Move web")  # the dialog closes before the cluster responds
     move = window.world.view.intent(window.world.group_id("web")).move
     assert move is not None
     assert move.to == 2
@@ -369,7 +369,7 @@ async def test_page_reaches_another_node_if_its_node_loses_power(window: Window)
         await page.clock.install()
         await page.goto(f"{proxy.url}/groups")
         await expect(page.locator(".fresh")).to_contain_text("Live")
-        proxy.silence()  # from now on, only new connections are answered
+        proxy.silence()  # from now on, only new connections get responses
         await make_group(window.world, "second")
         button = page.get_by_role("button", name="1 new")
         for _ in range(10):  # each time, the browser can try a connection that it had kept
@@ -395,7 +395,7 @@ async def test_consequences_follow_the_cluster_while_a_dialog_is_open(window: Wi
     await expect(dialog.locator("button.main")).to_be_enabled()
 
 
-async def test_typed_text_is_sent_when_the_console_answers_again(window: Window) -> None:
+async def test_typed_text_is_sent_when_the_console_responds_again(window: Window) -> None:
     page = window.page
     async with TcpProxy(int(page.url.rpartition(":")[2].strip("/"))) as proxy:
         await page.goto(f"{proxy.url}/make/service?template=hand&step=2")

@@ -156,7 +156,7 @@ async def test_several_settings_of_a_group_are_changed_together_and_each_fault_i
 
 
 @pytest.mark.slow
-async def test_assistant_makes_a_service_and_keeps_all_answers(browser: Browser) -> None:
+async def test_assistant_creates_a_service_and_keeps_all_answers(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
     csrf_token = re.search(r'name="csrf_token" value="(\w+)"', (await browser.http.get("/make/service")).text)
@@ -600,7 +600,7 @@ async def test_dialog_of_a_resource_sets_and_removes_node_values(browser: Browse
 
 
 @pytest.mark.slow
-async def test_assistant_makes_a_service_on_a_replicated_disk_of_two_nodes(browser: Browser) -> None:
+async def test_assistant_creates_a_service_on_a_replicated_disk_of_two_nodes(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
     csrf_token = re.search(r'name="csrf_token" value="(\w+)"', (await browser.http.get("/make/service")).text)

@@ -1,4 +1,4 @@
-"""The pages of the web console with a real service, as a browser without a script shows them."""
+"""The pages of the web console with a real daemon, as a browser without a script shows them."""
 
 from __future__ import annotations
 
@@ -147,7 +147,7 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
         assert "each change is on node1 and on node2 before it is acknowledged" in text
         assert re.search("node1 +primary\n +node2 +in sync", text), text
 
-    # The primary was lost, and only the replica of node2 answers.
+    # The primary was lost, and only the replica of node2 responds.
     group = world.group_id("web")
     now = replace(world.view.assignments[group].record, phase="choose", number=99)
     await world.put(

@@ -129,7 +129,7 @@ async def test_remedy_for_the_whole_cluster_has_a_dialog(admin: Browser) -> None
 
 async def test_red_box_has_the_log_of_the_failed_resource_but_not_for_a_viewer(admin: Browser) -> None:
     await BAD_STATES["failed"].cause(admin.world)
-    for node in (2, 3):  # nobody would answer for them
+    for node in (2, 3):  # nobody would respond for them
         await admin.world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation="a")))
     for path in ("/", "/groups/web", "/resources/web%2Fsite", "/resources/web%2Fsite/log"):
         assert f"node1 {LOG[1]}" in words_of(await read(admin, path)), path

@@ -1,4 +1,4 @@
-"""Encoding and decoding of the host channel, the holdings channel, the lease page, ARP and nftables."""
+"""Encoding and decoding of the host channel, the handles channel, the lease page, ARP and nftables."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def test_bytes_that_are_no_host_command_are_refused(data: bytes) -> None:
         host_channel.command_decoder().feed(data)
 
 
-def test_holdings_messages_are_read_as_sent_and_invalid_lines_are_refused() -> None:
+def test_handles_messages_are_read_as_sent_and_invalid_lines_are_refused() -> None:
     messages: list[handles.HandleMessage] = [
         handles.Register(1, "shared", "r", handles.ProcessHandle(12, 34)),
         handles.Release(2, "shared", "r", handles.AddressHandle(2, "192.0.2.1", 24)),

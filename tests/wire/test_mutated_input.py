@@ -1,7 +1,7 @@
 """Any message, file or text from outside is accepted, or refused with a declared error.
 
 Good samples are changed at random, with one seed. Their checksums and keys are corrected afterwards, because the author
-may have the key of an evicted machine. Each input may use one second of the processor: the sentinel ends a service that
+may have the key of an evicted machine. Each input may use one second of CPU time: the sentinel kills a daemon that
 makes no progress for that long.
 """
 
@@ -73,7 +73,7 @@ KEY: Final = b"k" * 32
 SESSION: Final = Envelope(session=7, to_session=8, counter=9)
 MAC: Final = bytes(6)
 TIMEOUT_S: Final = 3.0
-"""Processor time for one input. The slowest input needs a small part of it, but a busy machine counts more."""
+"""CPU time for one input. The slowest input needs a small part of it, but a busy machine counts more."""
 PIECES: Final = (
     b"Infinity", b"-Infinity", b"NaN", b"1e999", b"-1", b"9" * 400, b"null", b"true", b'""', b"{}", b"[]", b"[" * 3000,
     b'{"a":' * 1500, b"\xff\xfe", b"\0", b'"\\ud800"', "\u0661".encode(), b"\n", b"/../", b"\x7f" + b"\xff" * 7,
@@ -144,7 +144,7 @@ def log_record(kind: int, data: bytes) -> bytes:
 
 
 def frame(body: bytes) -> bytes:
-    """Return a message between service and host with the right length."""
+    """Return a message between daemon and host with the right length."""
     return struct.pack("!I", len(body)) + body
 
 
@@ -361,7 +361,7 @@ def large(sample: bytes, max_bytes: int) -> Iterator[bytes]:
 
 
 def read(name: str, data: bytes) -> None:
-    """Call the parser. Fail if it raises an undeclared error, or takes longer than a service may hang."""
+    """Call the parser. Fail if it raises an undeclared error, or takes longer than a daemon may hang."""
     parser, began_s = PARSERS[name], time.thread_time()
     try:
         parser.read(data)

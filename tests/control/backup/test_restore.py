@@ -141,7 +141,7 @@ async def test_restore_reverses_every_change_of_the_configuration_since_the_back
 
 @contextlib.asynccontextmanager
 async def following(node: NodeInMemory) -> AsyncIterator[None]:
-    """Let the replica of another node follow the database. At the end it has all changes."""
+    """Let the cache of another node follow the store. At the end it has all changes."""
     task = asyncio.create_task(node.follow())
     try:
         yield
@@ -152,7 +152,7 @@ async def following(node: NodeInMemory) -> AsyncIterator[None]:
 
 
 def configured(node: NodeInMemory) -> dict[str, Value]:
-    """Return the groups and resources in the replica of a node."""
+    """Return the groups and resources in the cache of a node."""
     found: dict[str, Value] = {known.record.name: known.record for known in node.view.groups.values()}
     found |= {known.record.name: known.record for known in node.view.resources.values()}
     return found
@@ -486,7 +486,7 @@ async def test_backup_with_records_that_no_release_writes_is_refused_as_damaged(
     assert await refused(world, with_records(await kept(world), (key, record))) == {"backup_damaged"}
 
 
-async def test_code_of_a_resource_type_runs_in_a_restore_but_not_in_its_preview_and_never_in_the_service(
+async def test_resource_type_code_runs_in_a_restore_but_never_in_its_preview_or_the_daemon(
     world: NodeInMemory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await make(world, "web")

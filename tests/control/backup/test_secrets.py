@@ -1,4 +1,4 @@
-"""Secrets of fence devices are sealed in the database, never shown, and in a backup only with a pass phrase."""
+"""Secrets of fence devices are encrypted in the store, never shown, and in a backup only with a passphrase."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ async def put_back(world: NodeInMemory, archive: bytes, keys: Keyring | None = N
     return {problem.code: problem for problem in answer.problems if "secret" in problem.code}
 
 
-async def test_database_holds_secrets_of_fence_devices_only_in_sealed_form(world: NodeInMemory) -> None:
+async def test_store_holds_secrets_of_fence_devices_only_in_encrypted_form(world: NodeInMemory) -> None:
     await create(world)
     await set_pin(world, "whisper")
     assert pin(world) == "whisper"
@@ -112,7 +112,7 @@ async def test_secret_cannot_be_set_on_a_node_without_its_key_file(world: NodeIn
     assert [problem.code for problem in caught.value.problems] == ["secret_keys_unusable"]
 
 
-async def test_backup_without_pass_phrase_names_the_secrets_that_it_lacks(world: NodeInMemory) -> None:
+async def test_backup_without_passphrase_names_the_secrets_that_it_lacks(world: NodeInMemory) -> None:
     await create(world)
     taken = await take_backup(world, "ann", "")
     assert taken.manifest.missing_secrets == ("pin of fence device PDU",)
@@ -145,7 +145,7 @@ async def test_restore_deletes_the_secret_of_a_fence_device_if_it_changes_the_ad
     assert pin(world) == "hush", "the pass phrase proves who made the backup"
 
 
-async def test_secrets_in_a_backup_are_restored_only_with_its_pass_phrase(world: NodeInMemory) -> None:
+async def test_secrets_in_a_backup_are_restored_only_with_its_passphrase(world: NodeInMemory) -> None:
     await create(world)
     archive = await saved(world, SAVED)
     before = pdu(world)

@@ -186,7 +186,7 @@ def test_certificate_and_key_of_different_pairs_do_not_belong_together() -> None
     assert not pki.is_key_pair(b"no certificate", first.key)
 
 
-async def test_changed_address_is_used_at_once_and_dns_names_lead_to_it(world: NodeInMemory) -> None:
+async def test_changed_address_is_used_immediately_and_dns_names_lead_to_it(world: NodeInMemory) -> None:
     await run(world, set_cluster(address="127.0.1.100"))
     for name, address in (("www.example.com", "127.0.1.100"), ("other.example.com", "127.0.1.99")):
         values = {"name": name, "address": address, "server": "127.0.0.1", "key_name": "k", "key": "c2VjcmV0"}

@@ -34,7 +34,7 @@ def create(request: NewFenceDevice = GOOD, *, installed: bool = True) -> Command
     return lambda view, change_context: create_device(view, request, installed, change_context)
 
 
-async def test_fence_device_is_refused_with_all_errors_at_once_but_without_secrets(world: NodeInMemory) -> None:
+async def test_fence_device_is_refused_with_all_errors_together_but_without_secrets(world: NodeInMemory) -> None:
     bad = NewFenceDevice(
         name="?",
         agent="/bin/sh",

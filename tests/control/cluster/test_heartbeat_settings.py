@@ -84,7 +84,7 @@ async def test_settings_for_subnets_and_sites_apply_only_between_distant_nodes(
     assert [paces.of(node) for node in (2, 3, 4, 5)] == [near, subnet, site, site]
 
 
-async def test_all_errors_in_cluster_settings_are_reported_at_once(world: NodeInMemory) -> None:
+async def test_all_errors_in_cluster_settings_are_reported_together(world: NodeInMemory) -> None:
     found = await refused(world, CrossSiteDelay=-1, RouteHistoryLength=41, Foo=1, DefaultNetworkRole="x")
     assert set(found) == {"property_range", "property_unknown", "property_choice"}
 
@@ -102,7 +102,7 @@ def around_the_limits(profile: str) -> st.SearchStrategy[ClusterSpec]:
 
 
 @given(st.sampled_from(sorted(PROFILES)).flatmap(around_the_limits))
-def test_accepted_heartbeat_settings_always_detect_silence_before_the_lease_ends(spec: ClusterSpec) -> None:
+def test_accepted_heartbeat_settings_always_detect_outages_before_the_lease_expires(spec: ClusterSpec) -> None:
     assume(not timing_problems(spec))
     for reach in LOCALITIES:
         timings, profile = heartbeat_settings_of(spec).timings(reach), PROFILES[spec.profile]

@@ -101,8 +101,8 @@ async def test_group_sets_fence_devices_and_quorum_settings_are_told(world: Node
 
 
 @pytest.mark.parametrize("whole", [False, True])
-async def test_quarantine_is_told_also_after_the_replica_was_read_again(world: NodeInMemory, whole: bool) -> None:
-    """`whole`: nobody knows which keys changed, as after a gap in what the database tells."""
+async def test_quarantine_is_reported_also_after_the_cache_was_reloaded(world: NodeInMemory, whole: bool) -> None:
+    """`whole`: nobody knows which keys changed, as after a gap in what the store reports."""
     view, limit = world.view, quarantine_threshold(world.view)
     descriptions = EventDetector()
     descriptions.describe(view, None)

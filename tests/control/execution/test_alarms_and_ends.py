@@ -1,4 +1,4 @@
-"""A command names the alarm of the database, and a wait knows when its request has been carried out."""
+"""A command names the alarm of the store, and a wait knows when its request has been executed."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from quorate.model.cluster.drills import Drill, DrillState
 @pytest.mark.parametrize(
     ("alarm", "code"), [("NOSPACE", "store_full"), ("CORRUPT", "store_with_damaged_member"), ("NEW", "store_alarm")]
 )
-async def test_change_is_refused_with_the_alarm_of_the_database(world: NodeInMemory, alarm: str, code: str) -> None:
+async def test_change_is_refused_with_the_alarm_of_the_store(world: NodeInMemory, alarm: str, code: str) -> None:
     world.engine.alarm = alarm
     with pytest.raises(TemporarilyRefused) as caught:
         await make_group(world)

@@ -1,4 +1,4 @@
-"""Commands on the twin of the database: written records, refusals, and faults of the database."""
+"""Commands on the fake of the store: written records, refusals, and faults of the store."""
 
 from __future__ import annotations
 
@@ -136,7 +136,7 @@ async def test_preferred_owners_of_a_new_group_can_be_a_property_but_not_given_t
         assert found.keys() == {code}
 
 
-async def test_new_group_is_refused_with_all_errors_at_once(world: NodeInMemory) -> None:
+async def test_new_group_is_refused_with_all_errors_together(world: NodeInMemory) -> None:
     request = NewGroup(
         name="-", preferred_owners=("node1", "nod2"), failback="immediately", properties={"Priority": 9999, "prio": 1}
     )
@@ -220,7 +220,7 @@ async def test_second_move_of_a_group_is_refused_and_offline_cancels_the_first(w
 
 
 @pytest.mark.conformance("RS-02", "RS-03")
-async def test_new_resource_is_refused_with_all_errors_at_once(world: NodeInMemory) -> None:
+async def test_new_resource_is_refused_with_all_errors_together(world: NodeInMemory) -> None:
     await make_group(world)
     await make_resource(world, "addr")
     request = NewResource(
@@ -357,7 +357,7 @@ async def test_node_restarts_only_if_something_starts_it_again(world: NodeInMemo
     assert (await refused(world, lambda v, o: nodes.restart_node(v, "node2", o))).keys() == {"node_stopping"}
 
 
-async def test_node_stop_warns_if_the_database_would_lose_its_majority(world: NodeInMemory) -> None:
+async def test_node_stop_warns_if_the_store_would_lose_its_majority(world: NodeInMemory) -> None:
     stopped = await run(world, lambda v, o: nodes.stop_node(v, "node2", o))
     assert not stopped.warnings
     await world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a")))
@@ -379,9 +379,7 @@ async def test_change_is_recorded_with_its_author_and_reason(world: NodeInMemory
 
 
 @pytest.mark.parametrize("fault", [Fault.LOST_ANSWER, Fault.NEVER_EXECUTED, Fault.ALARM_AFTER_EXECUTION])
-async def test_change_is_made_only_once_if_the_answer_of_the_database_is_lost(
-    world: NodeInMemory, fault: Fault
-) -> None:
+async def test_change_is_made_only_once_if_the_response_of_the_store_is_lost(world: NodeInMemory, fault: Fault) -> None:
     world.store.inject(fault)
     await make_group(world)
     audits = await world.store.read(prefixes=[keys.AUDIT])
@@ -389,7 +387,7 @@ async def test_change_is_made_only_once_if_the_answer_of_the_database_is_lost(
     assert len(world.view.groups) == 1
 
 
-async def test_change_that_the_database_executes_late_does_not_undo_a_newer_one(world: NodeInMemory) -> None:
+async def test_change_that_the_store_executes_late_does_not_undo_a_newer_one(world: NodeInMemory) -> None:
     await make_group(world)
     world.store.inject(Fault.LATE_EXECUTION)
     await run(world, online(world))
@@ -398,21 +396,21 @@ async def test_change_that_the_database_executes_late_does_not_undo_a_newer_one(
     assert not world.view.intent(world.group_id("web")).persistent_state
 
 
-async def test_command_waits_for_a_database_that_is_away_for_a_moment(world: NodeInMemory) -> None:
+async def test_command_waits_for_a_store_that_is_away_for_a_moment(world: NodeInMemory) -> None:
     """After an eviction, the two remaining members restart for new keys. The next command was refused then."""
     world.store.inject(Fault.UNAVAILABLE, Fault.UNAVAILABLE)
     await make_group(world)
     assert world.group_id("web")
 
 
-async def test_read_waits_for_a_database_that_is_away_for_a_moment(world: NodeInMemory) -> None:
+async def test_read_waits_for_a_store_that_is_away_for_a_moment(world: NodeInMemory) -> None:
     """With the profile `wide`, one attempt has time for only one member. A silent member then refused every change."""
     await running(world)
     world.store.inject(Fault.UNAVAILABLE, Fault.UNAVAILABLE)
     assert not (await run(world, online(world))).changed
 
 
-async def test_command_reports_an_unreachable_database_and_an_unknown_outcome(
+async def test_command_reports_an_unreachable_store_and_an_unknown_outcome(
     world: NodeInMemory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(executor, "COMMIT_TIMEOUT_S", 0.2)
@@ -467,7 +465,7 @@ async def test_status_proposes_how_the_cluster_can_survive_one_more_loss(world: 
     assert remedy() == "start node3"
 
 
-async def test_status_shows_problems_of_the_database_first(world: NodeInMemory) -> None:
+async def test_status_shows_problems_of_the_store_first(world: NodeInMemory) -> None:
     world.store_complaints = (error("store_no_space", member="node-2"),)
     assert next(problem.code for problem in cluster_status(world).problems) == "store_no_space"
 
@@ -490,7 +488,7 @@ async def test_program_without_a_user_is_refused_with_examples_of_the_missing_se
     assert found.keys() == {"property_required"}
 
 
-async def test_command_does_not_report_a_state_that_the_database_cannot_confirm(
+async def test_command_does_not_report_a_state_that_the_store_cannot_confirm(
     world: NodeInMemory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without a majority, `group start --wait` once reported a stopped group as online."""

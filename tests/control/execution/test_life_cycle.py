@@ -297,7 +297,7 @@ async def test_copy_of_a_resource_in_another_group_includes_all_its_dependencies
     assert next(r for r in world.view.resources.values() if r.record.name == "b2").record.depends_on == ((below.id,),)
 
 
-async def test_copy_of_a_resource_is_refused_with_all_errors_at_once(world: NodeInMemory) -> None:
+async def test_copy_of_a_resource_is_refused_with_all_errors_together(world: NodeInMemory) -> None:
     assert await refused(world, copy(world, "nothing", name="m", group="nowhere")) == [
         "name_unknown", "name_unknown",
     ]  # fmt: skip

@@ -74,14 +74,14 @@ async def test_program_that_keeps_running_is_online_after_the_steady_time(world:
     assert now_s() - began_s == pytest.approx(STABILITY_PERIOD_S, abs=0.1)
 
 
-async def test_wait_reports_pending_if_its_time_limit_ends_before_the_steady_time(world: NodeInMemory) -> None:
+async def test_wait_reports_pending_if_its_timeout_expires_before_the_steady_time(world: NodeInMemory) -> None:
     group = await should_be_online(world)
     await comes_online(world, world.now_s)
     assert await wait_until_stable(world, group, wait.until_group_online(group), STABILITY_PERIOD_S / 2) == "pending"
 
 
 @pytest.mark.parametrize(("type_name", "age_s"), [("ip_address", 0.0), ("generic_application", RECENT_START_WINDOW_S)])
-async def test_address_or_long_running_program_is_reported_online_at_once(
+async def test_address_or_long_running_program_is_reported_online_immediately(
     world: NodeInMemory, type_name: str, age_s: float
 ) -> None:
     group = await should_be_online(world, type_name)

@@ -114,7 +114,7 @@ async def test_group_set_can_be_changed_and_deleted_only_if_no_group_depends_on_
     assert group_sets.list_group_sets(world).sets == ()
 
 
-async def test_group_set_is_refused_with_all_errors_at_once(world: NodeInMemory) -> None:
+async def test_group_set_is_refused_with_all_errors_together(world: NodeInMemory) -> None:
     await make_set(world, "databases", groups=("db",))
     request = GroupSetRequest(
         name="Databases", groups=("db", "nothing"), startup_setting=9, startup_delay_s=-1, depends_on="[nowhere]"

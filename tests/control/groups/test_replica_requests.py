@@ -64,7 +64,7 @@ async def test_last_required_replica_is_restarted_with_a_warning_but_not_rebuilt
     assert [one.code for one in (await run(world, request("node2"))).warnings] == ["commits_will_wait"]
     (problem,) = await problems_of(world, run(world, request("node2", rebuilds=True)))
     assert problem.remedy.endswith("quorate resource set server required_standbys=0")
-    await database.reports(1, followers=())  # commits wait anyway, and only a new copy may help
+    await database.reports(1, followers=())  # commits wait anyway, and only a new base backup may help
     assert not (await run(world, request("node2", rebuilds=True))).warnings
 
 
@@ -103,7 +103,7 @@ async def test_request_has_failed_if_its_node_is_lost_or_the_primary_changes_fir
     assert replica_request_problem(world.view, done, 0).code == "replica_request_interrupted"
 
 
-async def test_of_two_rebuilds_at_once_only_one_is_accepted_in_strict_mode(world: NodeInMemory) -> None:
+async def test_of_two_concurrent_rebuilds_only_one_is_accepted_in_strict_mode(world: NodeInMemory) -> None:
     await DatabaseGroup(world).start(required_standbys=1)
     both = (run(world, request(node, rebuilds=True)) for node in ("node2", "node3"))
     (refusal,) = (one for one in await asyncio.gather(*both, return_exceptions=True) if isinstance(one, Refused))
@@ -111,7 +111,7 @@ async def test_of_two_rebuilds_at_once_only_one_is_accepted_in_strict_mode(world
     assert len(world.view.intent(world.group_id("db")).replica_requests) == 1
 
 
-async def test_rebuilt_replica_does_not_count_until_it_has_its_copy(world: NodeInMemory) -> None:
+async def test_rebuilt_replica_does_not_count_until_it_has_its_base_backup(world: NodeInMemory) -> None:
     """The primary still reports it as a follower."""
     database = await DatabaseGroup(world).start(required_standbys=1)
     done = await run(world, request("node2", rebuilds=True))

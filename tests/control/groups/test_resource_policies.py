@@ -82,7 +82,7 @@ async def report(world: NodeInMemory, node: int = 1, **statuses: ResourceStatus)
 
 
 class Owner:
-    """The engine of node 1, which owns the group. Its host carries out every command at once."""
+    """The engine of node 1, which owns the group. Its host executes every command immediately."""
 
     def __init__(self, world: NodeInMemory) -> None:
         self.world = world

@@ -104,7 +104,7 @@ async def test_secret_can_be_removed_when_its_type_does_not_have_the_property_an
     assert list(spec(world).secrets) == [PIN]
 
 
-async def test_copy_of_a_resource_has_the_same_secrets_but_sealed_separately(world: NodeInMemory) -> None:
+async def test_copy_of_a_resource_has_the_same_secrets_but_encrypted_separately(world: NodeInMemory) -> None:
     await run(world, lambda v, o: copy_resource(v, "site", CopyRequest(name="site2"), o))
     assert value(world, "site2") == ["PIN=hush"]
     assert spec(world, "site2").secrets[PIN].sealed != spec(world).secrets[PIN].sealed
@@ -120,7 +120,7 @@ async def test_revert_restores_a_deleted_resource_without_secrets_and_with_a_war
     assert why_not_online(world) == set()
 
 
-async def test_restore_without_pass_phrase_keeps_the_present_secrets(world: NodeInMemory) -> None:
+async def test_restore_without_passphrase_keeps_the_current_secrets(world: NodeInMemory) -> None:
     archive = (await take_backup(world, "ann", "")).archive
     await set_pin(world, ["PIN=newer"])
     answer = await restore(world, RestoreRequest(archive=archive, force=True), "ann", "")

@@ -1,4 +1,4 @@
-"""The history keeps former values; `history revert` restores them by ordinary commands (decision 0072)."""
+"""The history keeps previous values; `history revert` restores them by ordinary commands (decision 0072)."""
 
 from __future__ import annotations
 

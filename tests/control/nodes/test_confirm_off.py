@@ -127,7 +127,7 @@ async def test_confirm_off_changes_nothing_if_the_node_is_down_and_no_group_wait
 
 
 async def test_confirm_off_is_refused_for_a_live_node_behind_a_firewall(world: NodeInMemory) -> None:
-    """Such a node is suspected again and again, and clears each suspicion through the database."""
+    """Such a node is suspected again and again, and clears each suspicion through the store."""
     await suspect(world)
     world.view.blocked_pairs = frozenset({(1, 3)})
     assert await refused(world, off()) == {"node_is_alive"}

@@ -101,7 +101,7 @@ async def test_evicted_node_cannot_be_resumed_after_a_request_to_stop(world: Nod
     }
 
 
-async def test_eviction_is_refused_if_the_database_would_lose_its_majority(world: NodeInMemory) -> None:
+async def test_eviction_is_refused_if_the_store_would_lose_its_majority(world: NodeInMemory) -> None:
     await world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a")))
     assert await refused(world, evict()) == {"store_would_lose_majority"}
     assert await refused(world, evict(force=True)) == {"store_would_lose_majority"}, "no force against arithmetic"
@@ -191,7 +191,7 @@ async def test_old_name_of_a_renamed_node_can_be_given_to_another_node(world: No
 
 
 async def test_two_simultaneous_commands_cannot_give_the_same_name_to_two_nodes(world: NodeInMemory) -> None:
-    """The key of the name in the database decides, not the replica: only one of the commands gets the name."""
+    """The key of the name in the store decides, not the cache: only one of the commands gets the name."""
     change = nodes.rename_node(world.view, "node3", RenameRequest(name="annex"), new_change_context(world, "ann", ""))
     await run(world, lambda v, o: nodes.rename_node(v, "node2", RenameRequest(name="Annex"), o))
     assert not (await world.store.commit(change.guards, change.writes)).succeeded

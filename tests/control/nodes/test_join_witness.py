@@ -83,7 +83,7 @@ async def keys_for(world: NodeInMemory, key_hash: str) -> str:
 
 
 async def test_previous_witness_host_gets_no_new_keys(world: NodeInMemory) -> None:
-    """With new keys, the former witness could still read and write the database."""
+    """With new keys, the previous witness could still read and write the cluster database."""
     request = asked(await token(world))
     await enrol(world, request)
     assert await keys_for(world, "hash") == "third", "the keys that it joined with"
@@ -105,7 +105,7 @@ async def test_witness_host_is_replaced_if_another_machine_joins_with_its_addres
     assert set(world.view.witnesses) == {"new"}
 
 
-async def test_witness_join_is_refused_with_all_errors_at_once(world: NodeInMemory) -> None:
+async def test_witness_join_is_refused_with_all_errors_together(world: NodeInMemory) -> None:
     node1 = next(iter(world.view.nodes[1].record.addresses.values()))
     wrong = asked(await token(world), name="", address=node1, peer_port=70000, release=99)
     codes = await refusal(world, wrong, None)

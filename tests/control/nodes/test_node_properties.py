@@ -29,7 +29,7 @@ async def down(world: NodeInMemory, node: int) -> None:
     await world.put((keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
 
 
-async def test_all_errors_in_node_properties_are_reported_at_once(world: NodeInMemory) -> None:
+async def test_all_errors_in_node_properties_are_reported_together(world: NodeInMemory) -> None:
     assert await refused(world, "node9", weight=2, height=3) == {
         "name_unknown",
         "property_range",

@@ -1,4 +1,4 @@
-"""A database member that does not work is reported, counts as lost, and can be rebuilt by a command (decision 0077)."""
+"""An etcd member that does not work is reported, counts as lost, and can be rebuilt by a command (decision 0077)."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ async def refused(world: NodeInMemory, name: str = "node3", *, force: bool = Fal
     return {problem.code for problem in caught.value.problems}
 
 
-async def test_status_names_a_failing_database_member_and_counts_its_vote_as_lost(world: NodeInMemory) -> None:
+async def test_status_names_a_failing_etcd_member_and_counts_its_vote_as_lost(world: NodeInMemory) -> None:
     before = cluster_status(world).store
     await report_member(world, 3, fails=True, detail="walpb: crc mismatch")
     status = cluster_status(world)
@@ -53,7 +53,7 @@ async def test_status_names_a_failing_database_member_and_counts_its_vote_as_los
     assert cluster_status(world).store.further_losses == 1, "what a former life said does not count (rule 14)"
 
 
-async def test_status_names_the_program_that_uses_the_port_of_a_database_member(world: NodeInMemory) -> None:
+async def test_status_names_the_program_that_uses_the_port_of_an_etcd_member(world: NodeInMemory) -> None:
     """The status once proposed to repair the disk, and did not mention a node that had no vote yet."""
     for node in (1, 2):
         await world.put((f"{keys.SPEC_NODE}{node}", replace(node_spec(node), votes=1)))

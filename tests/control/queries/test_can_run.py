@@ -1,4 +1,4 @@
-"""The answers of the nodes about a new resource, as one sentence for each thing that the resource needs."""
+"""The responses of the nodes about a new resource, as one sentence for each thing that the resource needs."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ def cluster(
 ) -> Cluster:
     """Return a cluster with one node for each word of `heard`. Word n lists the nodes that node n hears; '-' is none.
 
-    `blocked` and `large` have the same form. `blocked` lists the nodes whose heartbeats arrive although their answers
+    `blocked` and `large` have the same form. `blocked` lists the nodes whose heartbeats arrive although their responses
     do not. `large` lists the nodes with which large packets are lost. The node `joins` asks to be admitted.
     """
     rows = heard.split()
@@ -114,7 +114,7 @@ def test_status_reports_two_machines_that_claim_to_be_the_same_node() -> None:
     assert "two machines use the identity of node n2" in problem_texts(cluster("23 13 12", claimed=(2,)))[0]
 
 
-def test_silence_between_nodes_is_reported_only_if_it_lasts() -> None:
+def test_network_outage_between_nodes_is_reported_only_if_it_lasts() -> None:
     """A node that has just started or failed is not heard either. The status once reported a closed port then."""
     silence, made = BlockedPairTimers(), cluster("2 1 -", joins=3)
     made.view.blocked_pairs = silence.update(made.view, 10.0, timeout_s=3.0)
@@ -129,8 +129,8 @@ def test_silence_between_nodes_is_reported_only_if_it_lasts() -> None:
     assert problem_texts(made) == [], "its present life has just begun"
 
 
-def test_voter_counts_as_up_before_its_admission_if_its_database_member_works() -> None:
-    """The status once counted one voter of three while the database worked with all of them."""
+def test_voter_counts_as_up_before_its_admission_if_its_etcd_member_works() -> None:
+    """The status once counted one voter of three while etcd worked with all of them."""
     made = cluster("2 1 -", joins=3)
     for node in (1, 2, 3):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", votes=1))

@@ -188,7 +188,7 @@ async def test_read_only_property_cannot_be_set_under_any_of_its_names(world: No
 
 
 @pytest.mark.parametrize("kind", SETTABLE[:5])
-async def test_all_errors_in_properties_are_reported_at_once_and_nothing_changes(
+async def test_all_errors_in_properties_are_reported_together_and_nothing_changes(
     world: NodeInMemory, kind: str
 ) -> None:
     given: dict[str, PropertyValue] = {"Colour": 1, "AdminExtensions": "x", "Id": "y", "Description": 5}

@@ -1,4 +1,4 @@
-"""`quorum show`, `quorum set` and `quorum show --without` with twins: answers, written records and refusals."""
+"""`quorum show`, `quorum set` and `quorum show --without` with fakes: responses, written records and refusals."""
 
 from __future__ import annotations
 
@@ -160,14 +160,14 @@ async def test_would_hold_refuses_names_that_do_not_exist(two: NodeInMemory) -> 
 
 
 async def test_would_hold_describes_only_the_first_of_very_many_unknown_names(two: NodeInMemory) -> None:
-    """To describe all of them would keep the service busy for seconds."""
+    """To describe all of them would keep the daemon busy for seconds."""
     with pytest.raises(Refused) as reported:
         check_voter_loss(two, tuple(f"web{number}" for number in range(8_000)))
     assert [problem.code for problem in reported.value.problems] == ["name_unknown"] * 10 + ["more_problems"]
 
 
 @pytest.mark.conformance("QU-11")
-async def test_new_quorum_model_is_recorded_at_once_and_waits_for_its_storage(
+async def test_new_quorum_model_is_recorded_immediately_and_waits_for_its_storage(
     two: NodeInMemory,
 ) -> None:
     await make_group(two)
@@ -188,7 +188,7 @@ async def test_new_quorum_model_is_recorded_at_once_and_waits_for_its_storage(
 
 
 async def test_status_reports_a_delayed_change_of_votes_in_every_quorum_model(two: NodeInMemory) -> None:
-    """After a change to node_majority, the status once did not say why the former quorum resource still had a vote."""
+    """After a change to node_majority, the status once did not say why the old quorum resource still had a vote."""
     two.delayed_votes = "the quorum resource still votes"
     assert two.view.quorum_spec.model == "node_majority"
     assert "vote_change_waits" in {problem.code for problem in cluster_status(two).problems}
@@ -207,7 +207,7 @@ async def test_quorum_view_reports_a_quorum_storage_that_the_nodes_do_not_share(
     assert "the quorum storage is not shared" in show_quorum(two).waiting
 
 
-async def test_wrong_quorum_settings_are_refused_with_all_errors_at_once(two: NodeInMemory) -> None:
+async def test_invalid_quorum_settings_are_refused_with_all_errors_together(two: NodeInMemory) -> None:
     assert await refused(two, QuorumRequest(model="disk")) == {"input_unknown"}
     assert await refused(two, QuorumRequest(model="node_and_disk_majority")) == {"quorum_storage_missing"}
     assert await refused(two, QuorumRequest(model="node_majority", directory=PATH)) == {"quorum_storage_unused"}
@@ -236,7 +236,7 @@ async def test_node_with_lower_quorum_priority_can_be_set_and_cleared(two: NodeI
     assert two.view.quorum_spec.lower_priority_node == 0
 
 
-def test_node_without_database_reports_for_how_long_and_if_its_groups_were_stopped() -> None:
+def test_node_without_store_reports_for_how_long_and_if_its_groups_were_stopped() -> None:
     assert store_outage_problem(1.0, lease_over=True) is None
     runs, ended = store_outage_problem(39.0, lease_over=False), store_outage_problem(39.0, lease_over=True)
     assert runs is not None
@@ -246,7 +246,7 @@ def test_node_without_database_reports_for_how_long_and_if_its_groups_were_stopp
     assert "the node runs no resources" in ended.what
 
 
-def test_node_without_database_names_the_voters_that_it_does_not_hear() -> None:
+def test_node_without_store_names_the_voters_that_it_does_not_hear() -> None:
     nodes = [NodeSpec(node=node, name=f"n{node}", addresses={"a": f"10.0.0.{node}"}) for node in (1, 2, 3)]
 
     def report(*heard: int, idle: int = 0) -> Report:
@@ -276,7 +276,7 @@ def test_node_without_database_names_the_voters_that_it_does_not_hear() -> None:
     assert "etcd.log" in alone, "no firewall keeps a node from its own database"
 
 
-def test_node_that_has_never_reached_the_database_reports_this_from_its_start() -> None:
+def test_node_that_has_never_reached_the_store_reports_this_from_its_start() -> None:
     runs = store_outage_problem(1.0, lease_over=False, has_responded=False)
     alone = store_outage_problem(1.0, lease_over=True, has_responded=False)
     assert runs is not None

@@ -136,7 +136,7 @@ async def test_what_if_counts_no_stalled_replica_after_the_loss_of_the_primary(w
     assert "only node2 has a replica of resource server that is not stalled" in text
 
 
-async def test_status_does_not_say_that_a_replica_with_a_whole_copy_is_being_copied(world: NodeInMemory) -> None:
+async def test_status_does_not_say_that_a_replica_with_a_whole_base_backup_is_being_copied(world: NodeInMemory) -> None:
     database = await DatabaseGroup(world).start()
     await database.relies_on(1)
     await database.reports(3, problem="it cannot start")

@@ -1,4 +1,4 @@
-"""Resource types of this node in lists and answers, and the words for a type that this node cannot use."""
+"""Resource types of this node in lists and responses, and the words for a type that this node cannot use."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def test_unknown_type_is_refused_with_a_similar_name_or_the_way_to_find_one(give
 
 
 def test_installed_type_with_a_fault_is_not_called_unknown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The answer was: there is no resource type 'broken', did you mean broken?"""
+    """The response was: there is no resource type 'broken', did you mean broken?"""
     monkeypatch.setenv("QUORATE_ROOT", str(tmp_path))
     types_directory().mkdir(parents=True)
     (types_directory() / "broken.py").write_text("import nothing_like_this")

@@ -93,7 +93,7 @@ async def test_beginning_and_end_of_a_suspension_are_one_event_each(suspended: N
     ]
 
 
-async def test_node_whose_service_does_not_come_back_is_an_error(world: NodeInMemory) -> None:
+async def test_node_whose_daemon_does_not_come_back_is_an_error(world: NodeInMemory) -> None:
     world.view.stalled_daemons = (2,)
     (found,) = (one for one in cluster_status(world).problems if one.code == "node_daemon_stalled")
     assert (found.severity.value, found.where) == ("error", "node.node2")

@@ -36,7 +36,7 @@ class World:
         self.heard: tuple[Heard, ...] = ()
         self.busy: frozenset[purposes.Purpose] = frozenset()
         self.confirms = True
-        """True if the sentinel confirms at once that it acknowledges nobody."""
+        """True if the sentinel confirms immediately that it acknowledges nobody."""
         self.write(keys.COORDINATOR, CoordinatorRecord(node=coordinator, epoch=3))
         for node in range(1, 6):
             self.member(node, up=node in up)
@@ -71,7 +71,7 @@ class World:
         return [request for request in context.requests if isinstance(request, CommitRequest)]
 
     def suspicion_answered(self, node: int) -> None:
-        """Record the suspicion of that node, and report the answer."""
+        """Record the suspicion of that node, and report the response."""
         suspicion = SuspicionRecord(id="1.b.f1", author=1, epoch=3)
         revision = self.member(node, up=True, suspicion=suspicion)
         outcome = ResponseOutcome(self.now, CommitResult(StorePosition(1, revision), succeeded=True))
@@ -126,7 +126,7 @@ def test_new_coordinator_records_whether_its_machine_has_restarted(boot_id: str,
 
 
 def test_wait_starts_again_when_another_node_becomes_coordinator() -> None:
-    """Simulation seed 294 of 22 November: another node took over during the wait, and was declared down at once."""
+    """Simulation seed 294 of 22 November: another node took over during the wait, and was declared down immediately."""
     world = World(up=(1, 2, 3))
     world.step(FAST_TIMINGS.suspicion_s)
     world.suspicion_answered(2)

@@ -36,7 +36,7 @@ def matrices(draw: st.DrawFn, maximum: int = 7) -> tuple[frozenset[int], int, Ro
 
 
 def reached_by_heartbeats(nodes: frozenset[int], leader: int, rows: Rows) -> frozenset[int]:
-    """Return the nodes that the coordinator's heartbeats reach, also through others. The rest needs the database."""
+    """Return the nodes that the coordinator's heartbeats reach, also through others. The rest needs the store."""
     found = {leader}
     for _ in nodes:
         found |= {node for node in nodes if any(hear_each_other(frozenset({node, one}), rows) for one in found)}
@@ -147,10 +147,10 @@ def test_node_with_a_closed_heartbeat_port_is_not_expelled() -> None:
 
 
 def test_nodes_behind_a_firewall_between_two_rooms_are_not_expelled() -> None:
-    """They hear each other and none of the others, but all reach the database. With a cut network they could not."""
+    """They hear each other and none of the others, but all reach the store. In a partition they could not."""
     rows = {1: row(2, 3), 2: row(1, 3), 3: row(1, 2)}
     assert choose_remedy(1, row(1, 2, 3, 4, 5), rows, {4: row(5), 5: row(4)}) is None
 
 
-def test_two_nodes_that_do_not_hear_each_other_but_reach_the_database_both_stay() -> None:
+def test_two_nodes_that_do_not_hear_each_other_but_reach_the_store_both_stay() -> None:
     assert choose_remedy(1, row(1, 2), {1: row()}, {2: row(1)}) is None

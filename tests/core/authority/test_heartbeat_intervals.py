@@ -91,7 +91,7 @@ def test_pair_uses_the_shorter_interval_and_longer_threshold_during_a_change() -
     assert wanted.min_interval_s == 0.02
 
 
-def test_sentinel_and_service_read_the_same_heartbeat_settings() -> None:
+def test_sentinel_and_daemon_read_the_same_heartbeat_settings() -> None:
     spec = replace(cluster_spec(), profile="wide", cross_site_delay_ms=700, same_subnet_threshold=4)
     assert parse_heartbeat_settings(msgspec.json.decode(encode(spec))) == heartbeat_settings_of(spec)
     nodes = [NodeSpec(node=1, name="a", addresses={"x": "10.0.0.1", "quiet": "10.0.9.1"})]

@@ -46,7 +46,7 @@ def test_lease_is_renewed_only_by_the_coordinator_of_the_present_epoch() -> None
     assert not lease.is_valid(1.1)
 
 
-def test_late_answer_does_not_shorten_a_lease() -> None:
+def test_late_response_does_not_shorten_a_lease() -> None:
     lease = member()
     lease.handle_acknowledgement(ack(LEADER, 1.0), 1.0)
     assert lease.handle_acknowledgement(ack(LEADER, 0.5), 1.1) == ()
@@ -76,7 +76,7 @@ def test_new_incarnation_starts_only_when_the_previous_one_has_ended() -> None:
     assert lease.ended == "1.a"
 
 
-def test_coordinator_acts_if_all_nodes_acknowledge_it_or_the_database_renews_it() -> None:
+def test_coordinator_acts_if_all_nodes_acknowledge_it_or_the_store_renews_it() -> None:
     lease = leader()
     assert not lease.acting(1.0)
     lease.handle_acknowledgement(ack(LEADER, 1.0), 1.0)
@@ -127,7 +127,7 @@ def test_only_the_coordinator_releases_its_role_and_it_keeps_its_lease() -> None
     assert lease.is_valid(1.0)
 
 
-def test_node_with_a_hung_service_gets_its_lease_from_the_next_coordinator() -> None:
+def test_node_with_a_hung_daemon_gets_its_lease_from_the_next_coordinator() -> None:
     lease = leader()
     lease.renew(Renewal("1.a", 4, 0.9), 1.0)
     lease.tick(2.0)

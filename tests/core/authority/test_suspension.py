@@ -142,7 +142,7 @@ def test_node_waits_for_a_late_link_as_long_as_it_had_no_lease(without_s: float,
     assert one.silent(back_at + pause_s, lapsed_at=10.0, n2="heard", n3="silent") == {3}
 
 
-def test_repeated_silences_do_not_prevent_a_takeover() -> None:
+def test_repeated_network_outages_do_not_prevent_a_takeover() -> None:
     one = Observer()
     assert one.after_silence(10.0, 13.0) == set()
     assert one.after_silence(15.0, 18.0) == {3}

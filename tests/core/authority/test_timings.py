@@ -60,5 +60,5 @@ def test_lease_that_is_not_longer_than_the_suspicion_time_is_refused() -> None:
     assert "not longer than the suspicion time" in problem
 
 
-def test_all_problems_of_timings_are_reported_at_once() -> None:
+def test_all_problems_of_timings_are_reported_together() -> None:
     assert len(Timings(1.0, 1.0, 1.0, 0.2, 0.1, 1.0).problems()) == 3

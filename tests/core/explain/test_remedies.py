@@ -60,7 +60,7 @@ def test_open_port_is_proposed_for_a_node_whose_heartbeats_are_blocked() -> None
     assert steps(cluster) == ("open UDP port 7401 in the firewalls of node n3 and the other nodes, and between them",)
 
 
-def test_status_check_is_proposed_for_a_node_that_runs_without_the_database() -> None:
+def test_status_check_is_proposed_for_a_node_that_runs_without_the_store() -> None:
     assert steps(without_third(heard=True)) == (
         "node n3 runs but has not asked to be admitted; find the reason on node n3: quorate status",
     )

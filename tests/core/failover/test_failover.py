@@ -49,7 +49,7 @@ def test_group_stays_on_its_node_if_nothing_has_changed() -> None:
 
 
 @pytest.mark.conformance("FO-01", "ND-22")
-def test_group_fails_over_at_once_when_its_node_is_lost() -> None:
+def test_group_fails_over_immediately_when_its_node_is_lost() -> None:
     cluster = owned(3)
     cluster.member(3, up=False)
     made = cluster.carry_out()

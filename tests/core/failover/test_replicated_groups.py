@@ -241,7 +241,7 @@ def test_replica_with_every_change_becomes_primary_before_the_preferred_one() ->
     assert cluster.durability == (any_one_of(3, 2),)
 
 
-def test_group_waits_while_a_replica_that_may_have_more_is_silent() -> None:
+def test_group_waits_while_a_replica_that_may_have_more_is_unreachable() -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.write(5, 3)
@@ -254,7 +254,7 @@ def test_group_waits_while_a_replica_that_may_have_more_is_silent() -> None:
     assert cluster.view.assignments["g"].record.owner == 3
 
 
-def test_last_replica_goes_on_alone_only_after_that_is_recorded() -> None:
+def test_last_replica_continues_alone_only_after_that_is_recorded() -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.down(2)
@@ -371,7 +371,7 @@ def test_description_says_which_node_has_the_primary_and_who_has_each_change() -
     assert roles(cluster)[1:] == ("node_down", "answered", "node_down")
 
 
-def test_group_goes_on_with_the_newest_replica_if_a_loss_is_acceptable() -> None:
+def test_group_continues_with_the_newest_replica_if_a_loss_is_acceptable() -> None:
     cluster = ReplicatedCluster()
     cluster.change(acceptable_loss="any")
     cluster.run()
@@ -427,7 +427,7 @@ def test_only_the_preferred_nodes_have_a_replica_if_the_number_is_limited() -> N
     assert cluster.replicas.keys() == {1, 2}, "a lost node keeps its replica"
 
 
-def test_replica_that_is_not_needed_any_more_is_used_until_the_others_are_complete() -> None:
+def test_replica_that_is_not_needed_any_more_is_used_until_the_others_are_in_sync() -> None:
     cluster = ReplicatedCluster()
     cluster.change(standbys=1)
     cluster.run()
@@ -441,7 +441,7 @@ def test_replica_that_is_not_needed_any_more_is_used_until_the_others_are_comple
     assert cluster.replicas.keys() == {1, 3}
 
 
-def test_group_does_not_move_to_a_node_with_an_incomplete_replica() -> None:
+def test_group_does_not_move_to_a_node_whose_replica_is_out_of_sync() -> None:
     cluster = ReplicatedCluster()
     cluster.put(keys.INTENT_GROUP + "g", GroupIntent(persistent_state=False))
     cluster.run()
@@ -500,7 +500,7 @@ def test_proof_must_be_about_the_previous_primary_and_not_about_a_later_owner() 
     assert [problem.code for problem in refused.value.problems] == ["previous_primary_may_run"]
 
 
-def test_planned_move_waits_until_the_replica_has_caught_up() -> None:
+def test_switchover_waits_until_the_replica_has_caught_up() -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     record, group = cluster.view.replication["r"].record, cluster.view.groups["g"].record
@@ -596,7 +596,7 @@ def test_primary_that_waits_goes_on_alone_when_the_strict_mode_is_switched_off()
     assert (cluster.in_force, cluster.durability) == (PRIMARY_ONLY_QUORUM, (any_one_of(1),))
 
 
-def test_only_member_gets_a_new_copy_in_strict_mode() -> None:
+def test_only_member_gets_a_new_base_backup_in_strict_mode() -> None:
     cluster = running(required_standbys=1, standbys=1)
     cluster.disconnect(2, fits=False)
     assert cluster.replicas[2].fits
@@ -704,8 +704,8 @@ def test_forecast_says_that_a_failover_waits_for_a_member_that_is_far_behind(
     assert predicted_move(cluster) == (3, [])
 
 
-def test_replica_that_counts_again_reports_that_at_once() -> None:
-    """After a whole copy, a disk learns its position a moment later. Until then, the status names no failover."""
+def test_replica_that_counts_again_reports_that_immediately() -> None:
+    """After a full resync, a disk learns its position a moment later. Until then, the status names no failover."""
     cluster = running()
     whole = cluster.replicas[2]
     cluster.now += POSITION_REPORT_INTERVAL_S
@@ -731,7 +731,7 @@ def test_group_leaves_an_owner_that_has_lost_its_data() -> None:
     assert cluster.durability == (any_one_of(2, 1, 3),), "the former owner gets a new copy"
 
 
-def test_loss_can_be_accepted_if_the_only_complete_replica_has_lost_its_data() -> None:
+def test_loss_can_be_accepted_if_the_only_in_sync_replica_has_lost_its_data() -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.down(2)
@@ -774,7 +774,7 @@ def test_readers_leave_a_node_whose_replica_is_not_wanted_any_more() -> None:
     assert cluster.view.assignments["readers"].record.owner == 1
 
 
-def test_forecast_says_that_a_complete_replica_takes_over() -> None:
+def test_forecast_says_that_an_in_sync_replica_takes_over() -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.write(5)  # the replicas have not reported these changes yet
@@ -815,7 +815,7 @@ def test_explanation_says_why_the_first_data_cannot_be_created() -> None:
     assert "the replica of resource r on n1 has a problem: no such folder" in found.why_not_running
 
 
-def test_primary_that_no_replica_follows_records_that_it_goes_on_alone_before_it_starts() -> None:
+def test_primary_that_no_replica_follows_records_continuing_alone_before_it_starts() -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     replicas, spec = cluster._group_owners[1].replicas, cluster.view.resources["r"].record
@@ -831,7 +831,7 @@ def test_primary_that_no_replica_follows_records_that_it_goes_on_alone_before_it
 
 
 @pytest.mark.parametrize("late", [1, 2, 3])
-def test_planned_move_waits_a_moment_for_replicas_that_answer_late(late: int) -> None:
+def test_switchover_waits_a_moment_for_replicas_that_respond_late(late: int) -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.silent = {late}
@@ -843,7 +843,7 @@ def test_planned_move_waits_a_moment_for_replicas_that_answer_late(late: int) ->
     assert cluster.durability == (any_one_of(2, 1, 3),)
 
 
-def test_planned_move_goes_on_without_a_replica_that_stays_silent() -> None:
+def test_switchover_continues_without_a_replica_that_stays_unreachable() -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.silent = {3}
@@ -907,7 +907,7 @@ def test_person_chooses_the_first_data_if_several_nodes_have_data() -> None:
     cluster.run()
     assert "r" not in cluster.view.replication
     assert "quorate resource set 'g/r' --possible-owner NODE" in cluster.explanation()
-    assert wait.until_group_online("g")(cluster.view) == "failed"  # a command that waits must say that at once
+    assert wait.until_group_online("g")(cluster.view) == "failed"  # a command that waits must say that immediately
     cluster.change(possible_owners=(2,))
     assert wait.until_group_online("g")(cluster.view) == "pending"
     cluster.run()
@@ -949,7 +949,7 @@ def test_lasting_problem_of_the_primary_stands_beside_its_promise() -> None:
     assert roles(cluster)[0].endswith("but the primary has a problem: commits do not wait")
 
 
-def test_primary_that_stops_goes_on_without_a_replica_that_is_lost_meanwhile() -> None:
+def test_primary_that_stops_continues_without_a_replica_that_is_lost_meanwhile() -> None:
     """A file system on a replicated disk writes when it is unmounted, so its stop would wait for ever."""
     cluster = ReplicatedCluster()
     cluster.run()
@@ -964,7 +964,7 @@ def test_primary_that_stops_goes_on_without_a_replica_that_is_lost_meanwhile() -
     assert cluster.durability[-1] == any_one_of(1)
 
 
-def test_primary_does_not_rely_on_a_copy_before_its_node_has_noted_that_it_is_whole() -> None:
+def test_primary_does_not_rely_on_a_base_backup_before_its_node_notes_it_is_whole() -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.silent.add(3)
@@ -973,7 +973,7 @@ def test_primary_does_not_rely_on_a_copy_before_its_node_has_noted_that_it_is_wh
     assert cluster.durability == (any_one_of(1, 2),)
 
 
-def test_replica_whose_new_copy_is_lost_at_once_gets_another_one() -> None:
+def test_replica_whose_new_base_backup_is_lost_immediately_gets_another_one() -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.silent.add(3)

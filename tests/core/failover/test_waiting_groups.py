@@ -92,7 +92,7 @@ def test_group_does_not_wait_for_a_node_whose_heartbeats_are_blocked() -> None:
 
 
 def test_group_waits_only_seconds_for_its_node_if_the_machines_kept_running() -> None:
-    """The only remaining node lost the database for a moment, and formed the cluster again beside a lost node."""
+    """The only remaining node lost the store for a moment, and formed the cluster again beside a lost node."""
     cluster = owned(3, cold_start_setting=1)
     cluster.put(
         keys.CLUSTER_FORMATION,
@@ -112,7 +112,7 @@ def test_group_starts_on_its_preferred_node_without_a_wait_for_its_last_node() -
 
 
 @pytest.mark.parametrize("why", ["not awaited", "asked for", "lost later"])
-def test_group_starts_at_once_if_its_node_is_not_awaited_or_somebody_asked(why: str) -> None:
+def test_group_starts_immediately_if_its_node_is_not_awaited_or_somebody_asked(why: str) -> None:
     cluster = owned(3)
     if why != "lost later":
         formed(cluster, 1000.0, *(() if why == "not awaited" else (3,)))

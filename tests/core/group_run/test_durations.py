@@ -42,7 +42,7 @@ def test_failures_do_not_count_as_starts_or_stops() -> None:
     step(run, 100.0)
     run.record_state("disk", "failed", "it crashed")
     assert durations(step(run, 107.0)) == (1500, 250)
-    run.record_state("disk", "online", "")  # it was restarted at once, and needed 3 s
+    run.record_state("disk", "online", "")  # it was restarted immediately, and needed 3 s
     step(run, 110.0, online=False)
     run.record_state("disk", "failed", "it crashed")
     assert durations(step(run, 117.0, online=False)) == (3000, 250)

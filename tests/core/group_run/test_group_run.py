@@ -27,7 +27,7 @@ def spec(name: str, *needs: tuple[str, ...], **more: object) -> ResourceSpec:
 
 
 class Host:
-    """A resource host that carries out commands at once. `told` lists its commands."""
+    """A resource host that executes commands immediately. `told` lists its commands."""
 
     def __init__(self, *specs: ResourceSpec, intent: GroupIntent = ONLINE) -> None:
         self.run = GroupController("g")
@@ -254,7 +254,7 @@ def test_failed_resource_restarts_after_its_restart_delay() -> None:
 
 @pytest.mark.parametrize("state", ["cannot_here", "cannot_anywhere"])
 def test_resource_that_cannot_come_online_is_tried_again_after_the_retry_period(state: str) -> None:
-    """If a link is down for half a minute, an address must not stay offline for good."""
+    """If a link is down for half a minute, an address must not stay offline permanently."""
     host = Host(spec("a"))
     host.settle()
     host.told.clear()
@@ -337,7 +337,7 @@ def test_group_is_not_reported_as_stopped_if_its_resource_host_is_unreachable() 
 
 
 def test_resource_is_neither_started_nor_stopped_before_its_host_has_reported() -> None:
-    """If a new service took silence for *stopped*, a second node would start the group."""
+    """If a new daemon took a missing report for *stopped*, a second node would start the group."""
     run, now = GroupController("g"), 100.0
     members = {"a": spec("a"), "b": spec("b")}
     assignment = Assignment(group="g", owner=1, incarnation="1.a", number=1)

@@ -1,4 +1,4 @@
-"""A copy attracts traffic only while its server and its node pass their checks, unless no other copy is better."""
+"""An instance attracts traffic only while its server and its node pass their checks, unless no other is better."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from quorate.model.resources.workload import ResourceFlags
 
 
 class Anycast:
-    """Three copies of a server and of an address that depends on it. All checks have passed."""
+    """Three instances of a server and of an address that depends on it. All checks have passed."""
 
     def __init__(self, kind: str = "ip_address", asks: str = "127.0.0.1", order: str = "server,address") -> None:
         self.stage = GroupStage()
@@ -68,7 +68,7 @@ def test_restarted_server_gets_no_traffic_until_its_health_check_passes(kind: st
     assert dns.server(3, passes=True) == [3]
 
 
-def test_copy_that_awaits_its_health_check_after_a_failure_is_missing_with_a_reason() -> None:
+def test_instance_awaiting_its_health_check_after_a_failure_is_missing_with_a_reason() -> None:
     dns = Anycast()
     dns.server(3, passes=False)
     assert dns.missing() == ["resource server on n3: its health check does not pass: HTTP status 404"]
@@ -79,7 +79,7 @@ def test_address_stays_if_the_server_cannot_recover_without_it(settings: dict[st
     assert Anycast(**settings).server(3, passes=False) == [1, 2, 3]
 
 
-def test_node_with_a_failed_check_withdraws_while_a_better_copy_works() -> None:
+def test_node_with_a_failed_check_withdraws_while_a_better_instance_works() -> None:
     dns = Anycast()
     assert dns.gateway(2, "failed") == [1, 2, 3], "the other nodes may not have noticed the same failure yet"
     assert dns.gateway(1, "passed") == [1, 3]
@@ -96,7 +96,7 @@ def test_node_with_a_failed_check_withdraws_while_a_better_copy_works() -> None:
     assert dns.announcing() == [2, 3]
 
 
-def test_remedy_for_the_health_check_of_a_copy_names_the_stored_resource() -> None:
+def test_remedy_for_the_health_check_of_an_instance_names_the_stored_resource() -> None:
     dns = Anycast()
     dns.server(3, passes=False)
     assert "resource set server " in explain_group(dns.view, "dns@3", DecisionTime(0.0)).what_would_help[0]

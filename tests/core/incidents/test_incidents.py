@@ -129,7 +129,7 @@ def test_duration_of_an_incident_does_not_depend_on_the_clocks_of_other_nodes(wr
     assert 3000 <= seen.one().duration_ms <= 3000 + (1000 * timings.takeover_bound_s + 1 if asked else 0)
 
 
-def test_silence_is_recorded_once_although_nodes_see_the_reports_in_another_order() -> None:
+def test_outage_is_recorded_once_although_nodes_see_the_reports_in_another_order() -> None:
     seen, other = Watched(), IncidentRecorder()
     cluster = seen.cluster
     other.update(cluster.view, None, 0.0, WALL_S)
@@ -144,7 +144,7 @@ def test_silence_is_recorded_once_although_nodes_see_the_reports_in_another_orde
     assert not other.ended
 
 
-def test_silence_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_nodes() -> None:
+def test_outage_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_nodes() -> None:
     seen = Watched()
     cluster = seen.cluster
     cluster.resource("r", "g", can_be_suspended=True)
@@ -167,7 +167,7 @@ def test_silence_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_node
     )
 
 
-def test_suspicions_that_reach_the_database_late_belong_to_the_suspension_of_the_last_node() -> None:
+def test_suspicions_that_reach_the_store_late_belong_to_the_last_nodes_suspension() -> None:
     """Nodes 1 and 3 lost power at 10 s. The suspicions that node 2 sent then are written when they have booted."""
     seen = Watched()
     for node in (1, 3):
@@ -231,7 +231,7 @@ def test_clean_stop_and_a_manual_move_are_not_incidents() -> None:
     assert not seen.book.ended
 
 
-def test_loss_of_a_node_without_groups_is_an_incident_that_ends_at_once() -> None:
+def test_loss_of_a_node_without_groups_is_an_incident_that_ends_immediately() -> None:
     seen = Watched()
     seen.down(3, 1.0)
     assert seen.one().summary.startswith(
@@ -437,14 +437,14 @@ def test_incident_with_many_groups_counts_all_and_lists_the_first_and_the_last()
     assert incident.timeline[-1].what == f"group g{many} is online (the last of {many} groups)"
 
 
-def test_incident_that_does_not_end_is_closed_after_a_time_limit() -> None:
+def test_incident_that_does_not_end_is_closed_after_a_timeout() -> None:
     seen = Watched(required_proof="fenced")
     seen.down(2, 1.0)
     seen.see(1.0 + MAX_INCIDENT_DURATION_S, [])
     assert seen.one().groups[0].outcome == "not_finished"
 
 
-def test_incident_is_removed_from_memory_when_it_is_in_the_database() -> None:
+def test_incident_is_removed_from_memory_when_it_is_in_the_store() -> None:
     seen = Watched()
     seen.down(3, 1.0)
     incident = seen.one()

@@ -47,7 +47,7 @@ def step(cluster: Cluster, member: int | None = None, node: int = 3) -> Eviction
 
 
 def apply(cluster: Cluster, made: EvictionCommit) -> None:
-    """Carry out all writes at one revision, as the database does."""
+    """Execute all writes at one revision, as the store does."""
     cluster.revision += 1
     changes = [
         WatchEvent(write.key, write.value if isinstance(write, Put) else None, cluster.revision)
@@ -69,7 +69,7 @@ def test_node_is_not_removed_without_a_request_to_evict_it() -> None:
     assert step(cluster) == EvictionWait()
 
 
-def test_eviction_removes_the_database_member_then_the_vote_then_the_records() -> None:
+def test_eviction_removes_the_etcd_member_then_the_vote_then_the_records() -> None:
     cluster = Cluster()
     cluster.member(3, up=False)
     asked(cluster)
@@ -92,7 +92,7 @@ def test_eviction_removes_the_database_member_then_the_vote_then_the_records() -
 
 
 def test_every_eviction_starts_a_replacement_of_the_shared_keys() -> None:
-    """An evicted node keeps the keys of both authorities."""
+    """An evicted node keeps the keys of both CAs."""
     cluster = Cluster()
     for node, number in ((3, 2), (2, 3)):
         cluster.member(node, up=False)

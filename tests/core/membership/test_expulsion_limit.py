@@ -80,7 +80,7 @@ def test_clean_stop_or_absent_node_that_is_back_does_not_count_as_an_expulsion()
     count(cluster, 1000.0)
     assert remaining_expulsions(cluster.view, 1000.0) == 2
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
-    lose(cluster, 3, "ended")  # the node ended itself and is back at once: this counts
+    lose(cluster, 3, "ended")  # the node stopped itself and is back immediately: this counts
     assert remaining_expulsions(cluster.view, 1000.0) == 1
 
 

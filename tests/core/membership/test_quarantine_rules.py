@@ -127,7 +127,7 @@ def test_quarantine_threshold_0_disables_the_quarantine() -> None:
     assert quarantine_of(cluster.view, 3, 10.0) is None
 
 
-def test_quarantine_ends_at_once_when_the_failures_are_cleared() -> None:
+def test_quarantine_ends_immediately_when_the_failures_are_cleared() -> None:
     cluster = made()
     fail(cluster, 3, 1.0, 2.0, 3.0)
     kept = failures_of(cluster.view, 3)

@@ -64,14 +64,14 @@ def test_cluster_works_with_the_releases_that_all_active_nodes_support() -> None
     [
         ([(1, 1)], (1, 1), True),  # the same
         ([(1, 1), (1, 1)], (2, 1), True),  # the next one: its lowest is the cluster's highest
-        ([(1, 1), (2, 1)], (1, 1), True),  # mixed: the former one
+        ([(1, 1), (2, 1)], (1, 1), True),  # mixed: the previous one
         ([(1, 1), (2, 1)], (2, 1), True),  # mixed: the newer one
         ([(2, 1), (2, 1)], (1, 1), True),  # its highest is the cluster's lowest
         ([(2, 2), (2, 2)], (1, 1), False),  # no longer understood
         ([(1, 1)], (3, 2), False),  # two apart
         ([(1, 1), (2, 1)], (3, 2), False),  # one of the active ones is two behind
         ([(1, 1)], (3, 1), False),  # claims to fit, but the major releases are two apart
-        ([(1, 1)], (2, 2), False),  # the next one, which does not support the former one any more
+        ([(1, 1)], (2, 2), False),  # the next one, which does not support the previous one any more
     ],
 )
 def test_node_is_admitted_only_if_its_release_works_with_all_active_nodes(

@@ -18,13 +18,13 @@ STEP_S = 0.05
 
 
 def announced(silent_s: float, *, refused: bool = False, rule: AnnouncementSchedule | None = None) -> list[float]:
-    """Return when a node announces its address during a silence of that length."""
+    """Return when a node announces its address during a network outage of that length."""
     rule = rule or AnnouncementSchedule()
     times = [STEP_S * step for step in range(int(silent_s / STEP_S))]
     return [at for at in times if rule.due(["a"], at, refused=refused)]
 
 
-def test_node_that_hears_nobody_on_a_network_announces_its_address_there_at_once() -> None:
+def test_node_that_hears_nobody_on_a_network_announces_its_address_there_immediately() -> None:
     rule = AnnouncementSchedule()
     assert rule.due([], 1.0, refused=False) == ()
     assert rule.due(["b"], 2.0, refused=False) == ("b",)

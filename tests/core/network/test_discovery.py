@@ -170,7 +170,7 @@ def test_network_uses_the_metric_that_is_set_or_else_one_that_the_cluster_choose
 
 
 @given(st.lists(st.tuples(st.integers(1, 3), st.integers(0, 3), st.integers(1, 9)), max_size=12))
-def test_discovered_networks_are_settled_at_once_and_never_share_a_subnet_or_name(
+def test_discovered_networks_are_settled_immediately_and_share_no_subnet_or_name(
     reports: list[tuple[int, int, int]],
 ) -> None:
     """Nodes report random interfaces, one after the other."""

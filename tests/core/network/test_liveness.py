@@ -47,7 +47,7 @@ def test_long_lease_does_not_delay_the_change_to_another_network() -> None:
 
 
 def test_network_is_not_lost_because_of_heartbeats_in_quick_succession() -> None:
-    """If something happens, a sentinel sends a heartbeat at once. So two may arrive over one network first."""
+    """On an event, a sentinel sends a heartbeat immediately. So two may arrive over one network first."""
     links = heard("ab", "ab")
     links.record_heartbeat(beat(2), "b", 1, 0.201)
     links.record_heartbeat(beat(3), "b", 1, 0.202)
@@ -64,7 +64,7 @@ def test_new_incarnation_is_reached_only_over_the_networks_that_brought_it() -> 
     assert links.alive_networks(2, 0.51) == ("b",)
 
 
-def test_first_heartbeat_of_a_restarted_sentinel_counts_at_once() -> None:
+def test_first_heartbeat_of_a_restarted_sentinel_counts_immediately() -> None:
     """The sentinel counts its heartbeats from one again, and may have confirmed that all resources have ended."""
     links = heard("a", "a", "a")
     assert not links.record_heartbeat(beat(0), "a", 1, 0.5), "an old heartbeat brings no news"
@@ -72,7 +72,7 @@ def test_first_heartbeat_of_a_restarted_sentinel_counts_at_once() -> None:
     assert [one.ended for one, _ in links.latest_heartbeats()] == ["2.a"]
 
 
-def test_silence_of_a_node_does_not_include_time_when_the_observer_was_frozen() -> None:
+def test_heartbeat_gap_of_a_node_does_not_include_time_when_the_observer_was_frozen() -> None:
     links = heard("a")
     links.watch((Peer(2, "2.a"),), 0.0)
     links.record_stall(5.0, 5.1)
@@ -81,7 +81,7 @@ def test_silence_of_a_node_does_not_include_time_when_the_observer_was_frozen() 
 
 
 def test_silent_node_is_noticed_even_if_the_observer_freezes_again_and_again() -> None:
-    """A container with a limit of processor time is frozen for most of every tenth of a second."""
+    """A container with a limit of CPU time is frozen for most of every tenth of a second."""
     links = heard("a")
     links.watch((Peer(2, "2.a"),), 0.0)
     for tenth in range(1, 50):

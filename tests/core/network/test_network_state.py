@@ -62,7 +62,7 @@ def words(found: NetworkStatus) -> str:
         # One direction only: a node that nobody hears is not reached, even if it hears others.
         ("23 13 -", {}, "partitioned up up failed"),
         ("2 13 12", {}, "partitioned unreachable up unreachable"),
-        # A lost link is reported at once, before heartbeats are missing.
+        # A lost link is reported immediately, before heartbeats are missing.
         ("23 13 12", {"no_link": "3"}, "partitioned up up failed"),
         ("23 13 12", {"no_link": "123"}, "down failed failed failed"),
         # A single node.

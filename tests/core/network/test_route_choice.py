@@ -1,4 +1,4 @@
-"""Test which network the database's connections use (design §3). tests/adapters tests metrics on real routes."""
+"""Test which network the store's connections use (design §3). tests/adapters tests metrics on real routes."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from quorate.core.network.routes import HOLD_DOWN_S, RouteSelector
 BOTH = ("a", "b")
 
 
-def test_database_leaves_a_network_that_loses_large_packets_at_once() -> None:
+def test_store_immediately_leaves_a_network_that_loses_large_packets() -> None:
     choice = RouteSelector()
     choice.record_route(2, "a")
     assert choice.candidates(2, BOTH, BOTH, ("b",), 1.0)[0] == "b"

@@ -39,13 +39,13 @@ class Machine:
         return self.sessions.envelope_for(receiver.node, network, now + self.clock)
 
     def hears(self, sender: Machine, envelope: Envelope, sent: float, now: float, network: str = "a") -> bool:
-        """Receive a heartbeat of `sender` and answer it. Return True if it proves that the sender is alive."""
+        """Receive a heartbeat of `sender` and respond. Return True if it proves that the sender is alive."""
         return self.judges(sender, envelope, sent, now, network).proves_peer_alive
 
     def judges(
         self, sender: Machine, envelope: Envelope, sent: float, now: float, network: str = "a", *, answers: bool = True
     ) -> HeartbeatVerdict:
-        """Receive a heartbeat of `sender`. If `answers` is False, the answer goes to another machine."""
+        """Receive a heartbeat of `sender`. If `answers` is False, the response goes to another machine."""
         receipt = self.sessions.check_heartbeat(
             envelope, sender.node, sender.life, sent + sender.clock, network, now + self.clock, S
         )
@@ -179,7 +179,7 @@ def test_original_machine_is_heard_all_the_time_although_a_copy_of_it_runs() -> 
     assert other.sessions.duplicate_nodes(now + other.clock) == ()
 
 
-def test_copy_of_a_machine_is_refused_with_the_first_answer() -> None:
+def test_copy_of_a_machine_is_refused_with_the_first_response() -> None:
     original, copy, other = Machine(1, 11, "1.a"), Machine(1, 12, "1.b", boot="copy"), Machine(2, 22)
     now = acquainted(original, other)
     assert other.judges(copy, copy.beats(other, now), now, now).refused
@@ -210,7 +210,7 @@ def test_copy_of_a_machine_is_found_whether_it_sends_before_or_after_the_origina
     assert us.sessions.duplicate_nodes(now + 12 * BEAT + us.clock) == (3,)
 
 
-def test_copy_of_a_machine_stays_reported_although_it_gets_no_answers() -> None:
+def test_copy_of_a_machine_stays_reported_although_it_gets_no_responses() -> None:
     """Both have the same addresses. The copy still sends, but it receives nothing."""
     original, copy, other = Machine(1, 11, "1.a"), Machine(1, 12, "1.b", boot="copy"), Machine(2, 22)
     now = acquainted(original, other)
@@ -241,7 +241,7 @@ def test_copy_does_not_replace_the_original_while_its_sentinel_restarts() -> Non
 
 
 def test_original_machine_is_heard_again_when_its_copy_is_off() -> None:
-    """The copy was admitted while the original was silent."""
+    """The copy was admitted while the original was unreachable."""
     original, copy, other = Machine(1, 11, "1.a"), Machine(1, 12, "1.b", boot="copy"), Machine(2, 22)
     now = acquainted(original, other)
     now = acquainted(copy, other, now + 2 * S)
@@ -274,8 +274,8 @@ def test_acknowledgement_counts_once_and_only_from_the_present_session() -> None
     assert other.sessions.accept_acknowledgement(envelope, 1, "b"), "the same acknowledgement comes over every network"
 
 
-def test_nodes_stop_answering_each_other_if_the_path_is_slower_than_suspicion() -> None:
-    """Once, two nodes answered each other without end, and every heartbeat started another such exchange."""
+def test_nodes_stop_responding_to_each_other_if_the_path_is_slower_than_suspicion() -> None:
+    """Once, two nodes responded to each other without end, and every heartbeat started another such exchange."""
     one, other = PeerSessions(11), PeerSessions(22)
     sender, receiver, at, envelope = (1, one), (2, other), 10.0, one.envelope_for(2, "a", 10.0)
     for _ in range(5):

@@ -1,4 +1,4 @@
-"""Test placement in random clusters: only possible nodes, a reason for every node, and always the same answer."""
+"""Test placement in random clusters: only possible nodes, a reason for every node, and always the same result."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from quorate.model.messages.reasons import REASONS
 
 @dataclass(frozen=True)
 class Drawn:
-    """A random cluster, and the question about it."""
+    """A random cluster, and the request about it."""
 
     nodes: int
     down: frozenset[int]

@@ -1,4 +1,4 @@
-"""Test that a node's database member starts only with the newest disk that any node has seen of it."""
+"""Test that a node's etcd member starts only with the newest disk that any node has seen of it."""
 
 from __future__ import annotations
 
@@ -41,26 +41,26 @@ def answer(
     )
 
 
-def test_database_member_starts_if_no_voter_has_seen_a_newer_log_of_it() -> None:
+def test_etcd_member_starts_if_no_voter_has_seen_a_newer_log_of_it() -> None:
     assert decide_member_start(OWN, [answer(2, saw=100), answer(3, saw=90)], {}, OTHERS, 0.0) == "start"
 
 
-def test_database_member_does_not_start_if_a_voter_has_seen_a_newer_log_of_it() -> None:
+def test_etcd_member_does_not_start_if_a_voter_has_seen_a_newer_log_of_it() -> None:
     assert decide_member_start(OWN, [answer(2, saw=90), answer(3, saw=101)], {}, OTHERS, 0.0) == LogRollback((3,))
 
 
-def test_reports_about_a_previous_database_member_do_not_count() -> None:
+def test_reports_about_a_previous_etcd_member_do_not_count() -> None:
     """The member was rebuilt after that, and began with an empty log."""
     assert decide_member_start(OWN, [answer(2, saw=900, of="a0"), answer(3)], {}, OTHERS, 0.0) == "start"
 
 
-def test_database_member_waits_a_limited_time_for_the_reports_of_all_voters() -> None:
+def test_etcd_member_waits_a_limited_time_for_the_reports_of_all_voters() -> None:
     assert decide_member_start(OWN, [answer(2, saw=100)], {}, OTHERS, RESPONSE_TIMEOUT_S - 0.1) == DelayStart()
     assert decide_member_start(OWN, [answer(2, saw=100)], {}, OTHERS, RESPONSE_TIMEOUT_S) == "start"
     assert decide_member_start(OWN, [], {}, OTHERS, RESPONSE_TIMEOUT_S) == "start", "alone it cannot win an election"
 
 
-def test_database_member_starts_after_the_report_of_one_node_that_is_up() -> None:
+def test_etcd_member_starts_after_the_report_of_one_node_that_is_up() -> None:
     assert decide_member_start(OWN, [answer(2, saw=100, up=True)], {}, OTHERS, 0.0) == "start"
 
 
@@ -68,7 +68,7 @@ def test_report_of_a_node_that_is_silent_now_does_not_count() -> None:
     assert decide_member_start(OWN, [answer(2, saw=900, silent=True), answer(3)], {}, OTHERS, 0.0) == DelayStart()
 
 
-def test_database_member_does_not_start_before_a_voter_with_an_older_disk_stops() -> None:
+def test_etcd_member_does_not_start_before_a_voter_with_an_older_disk_stops() -> None:
     seen = {2: RaftLogPosition("b2", 50)}
     assert decide_member_start(OWN, [answer(2, log=40), answer(3)], seen, OTHERS, RESPONSE_TIMEOUT_S) == DelayStart(
         older=(2,)
@@ -94,7 +94,7 @@ def test_a_running_member_with_an_older_disk_stops_if_others_can_work_without_it
 
 
 def test_a_running_member_with_an_older_disk_goes_on_if_the_majority_needs_it() -> None:
-    """Without this member the database would stop. This majority has already lost the changes that the member lacks."""
+    """Without this member the store would stop. This majority has already lost the changes that the member lacks."""
     assert rollback_requiring_stop(OWN, [answer(2, saw=101), running(3)], 3, led=True) is None
     assert rollback_requiring_stop(OWN, [running(2, saw=101)], 2, led=True) is None, "one of two votes is no majority"
     gone = running(3)._replace(silent=True)

@@ -1,4 +1,4 @@
-"""Test when a node may rebuild its database member without a person: never while another machine may be that node."""
+"""Test when a node may rebuild its etcd member without an operator: never while another machine may be that node."""
 
 from __future__ import annotations
 
@@ -28,17 +28,17 @@ def violation(cluster: Cluster, incarnation: str = "3.a") -> str:
     return rebuild_obstacle(cluster.view, 3, incarnation, NOW_S)
 
 
-def test_database_member_may_be_rebuilt_only_if_all_other_voters_are_up(cluster: Cluster) -> None:
+def test_etcd_member_may_be_rebuilt_only_if_all_other_voters_are_up(cluster: Cluster) -> None:
     assert violation(cluster) == ""
     cluster.member(2, up=False)
     assert violation(cluster) == "another voter is down"
 
 
-def test_copy_of_a_machine_does_not_rebuild_the_database_member_of_the_original(cluster: Cluster) -> None:
+def test_copy_of_a_machine_does_not_rebuild_the_etcd_member_of_the_original(cluster: Cluster) -> None:
     assert violation(cluster, incarnation="3.copy") == "this node is not up"
 
 
-def test_database_member_is_not_rebuilt_while_two_machines_claim_its_node(cluster: Cluster) -> None:
+def test_etcd_member_is_not_rebuilt_while_two_machines_claim_its_node(cluster: Cluster) -> None:
     cluster.put(keys.node_status_key(1, "paths"), HeartbeatPathsStatus(node=1, incarnation="1.a", duplicate_nodes=(3,)))
     assert violation(cluster) == "two machines use the identity of this node"
 
@@ -50,7 +50,7 @@ def test_member_is_not_rebuilt_within_a_minute_after_another_machine_became_its_
         assert (violation(cluster) == "") == allowed
 
 
-def test_database_member_is_not_rebuilt_before_its_node_has_reported_its_interfaces(cluster: Cluster) -> None:
+def test_etcd_member_is_not_rebuilt_before_its_node_has_reported_its_interfaces(cluster: Cluster) -> None:
     cluster.member(3, incarnation_id="b")
     assert violation(cluster, incarnation="3.b") == "this node has not reported its network interfaces yet"
 

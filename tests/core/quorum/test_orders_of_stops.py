@@ -1,6 +1,6 @@
 """Walk through every order of clean stops and starts, of any length, with the real decisions about votes.
 
-In each state, either all running nodes find the database, or each names an absent node and a command that is accepted.
+In each state, either all running nodes find the store, or each names an absent node and a command that is accepted.
 """
 
 from __future__ import annotations
@@ -193,7 +193,7 @@ def check_is_accepted(root: Path, state: State, node: int, without: tuple[str, .
 
 
 @pytest.mark.parametrize("cluster", CLUSTERS)
-def test_each_order_of_stops_and_starts_has_a_way_to_a_working_database(cluster: str, tmp_path: Path) -> None:
+def test_each_order_of_stops_and_starts_has_a_way_to_a_working_store(cluster: str, tmp_path: Path) -> None:
     waiting = [state for state in all_states(*CLUSTERS[cluster]) if state.current and not state.works]
     assert waiting
     for state in waiting:

@@ -1,7 +1,7 @@
 """Test the control of the quorum storage: at most one member writes, and soon a node controls the storage again.
 
 The histories are random. Every node has a drifting clock. Nodes lose power, freeze, lose their lease and lose the
-storage. The storage is the port's twin, of both kinds: its lock ends with its holder, or its claim must be watched.
+storage. The storage is the port's fake, of both kinds: its lock ends with its holder, or its claim must be watched.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ STEP_S = 0.005
 
 
 def now(work: Coroutine[Any, Any, T]) -> T:
-    """Return the result of a coroutine of the twin, which never waits."""
+    """Return the result of a coroutine of the fake, which never waits."""
     try:
         work.send(None)
     except StopIteration as end:
@@ -187,7 +187,7 @@ def holding(*, falls: bool = True, at: float = 0.0) -> QuorumStorageController:
     return keeping
 
 
-def test_quorum_member_ends_at_once_if_its_claim_is_not_renewed_within_a_lease() -> None:
+def test_quorum_member_stops_immediately_if_its_claim_is_not_renewed_within_a_lease() -> None:
     keeping = holding()
     keeping.on_renewed(0.1)
     assert keeping.step(0.1 + FAST_TIMINGS.lease_s - 0.001, 1e9) == RenewClaim()
@@ -199,7 +199,7 @@ def test_quorum_member_ends_at_once_if_its_claim_is_not_renewed_within_a_lease()
 def test_renewal_of_a_storage_claim_counts_from_when_it_was_sent() -> None:
     keeping = holding()
     keeping.on_renewed(0.3)
-    keeping.on_renewed(0.2)  # answered later, but sent earlier
+    keeping.on_renewed(0.2)  # a later response, but sent earlier
     assert keeping.step(0.3 + FAST_TIMINGS.heartbeat_s - 0.001, 1e9) is None
 
 
@@ -219,7 +219,7 @@ def test_storage_claim_without_a_lease_is_given_up_after_the_arbitration_time() 
 
 
 def test_node_keeps_the_quorum_storage_for_a_limited_time_after_its_lease_ends() -> None:
-    """The database may need this very member in order to renew the lease."""
+    """The store may need this very member in order to renew the lease."""
     keeping = holding()
     keeping.on_renewed(1.0)
     keeping.step(1.0, 2.0)

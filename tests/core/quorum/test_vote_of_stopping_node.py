@@ -64,8 +64,8 @@ def test_stopping_node_keeps_its_vote_if_votes_are_static() -> None:
     assert not is_giving_up_vote(two.view, 2)
 
 
-def test_two_stopping_nodes_do_not_leave_the_database_to_their_witness_host() -> None:
-    """Both had given up their votes, and neither could read the database after its start."""
+def test_two_stopping_nodes_do_not_leave_the_store_to_their_witness_host() -> None:
+    """Both had given up their votes, and neither could read the store after its start."""
     two = voting(2, stopping=(1, 2), down=(1,))
     two.put(keys.SPEC_QUORUM, QuorumSpec(model="node_and_disk_majority", kind="witness", path="w:7422", votes=1))
     two.put(

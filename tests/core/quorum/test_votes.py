@@ -83,11 +83,11 @@ def test_two_lost_voters_of_five_lose_their_votes_but_one_lost_of_three_does_not
     assert removable_voters(frozenset({1, 2, 3, 4, 5}), frozenset({1, 2})) == frozenset()
 
 
-# ---------------------------------------------------------------- a database that carries out the steps
+# ---------------------------------------------------------------- a store that executes the steps
 
 
 class Store:
-    """The members of the database and the records of votes. The steps change them like real ones."""
+    """The etcd members and the records of votes. The steps change them like real ones."""
 
     def __init__(self, nodes: int) -> None:
         self.picture = VoteState(
@@ -332,7 +332,10 @@ def test_node_with_weight_0_has_no_vote_and_its_loss_costs_no_majority() -> None
 
 
 def test_node_gets_no_vote_before_it_is_admitted() -> None:
-    """The heartbeats of a machine were blocked. Every four seconds it got a vote and lost it, and a folder remained."""
+    """The heartbeats of a machine were blocked.
+
+    Every four seconds it got a vote and lost it, and a directory remained.
+    """
     nodes = {n: NodeVote(votes=n < 4, pending=False, up=n < 4) for n in (1, 2, 3, 4)}
     picture = VoteState(model="node_majority", nodes=nodes, members=())
     assert not may_become_voter(4, picture)
@@ -441,7 +444,7 @@ def test_one_of_two_voters_is_not_a_majority(dynamic: bool) -> None:
 
 
 @pytest.mark.conformance("QU-19")
-def test_majority_is_lost_when_three_of_five_voters_fail_at_once() -> None:
+def test_majority_is_lost_when_three_of_five_voters_fail_together() -> None:
     store = Store(5)
     for node in (3, 4, 5):
         store.node(node, up=False)

@@ -49,11 +49,11 @@ def test_survivors_with_equal_reports_before_the_end_are_asked_again() -> None:
 
 
 def test_one_healthy_replica_is_not_enough_if_the_others_may_have_more() -> None:
-    """A and B lose power together. Only C answers."""
+    """A and B lose power together. Only C responds."""
     assert missing_reports(record(any_one_of(A, B, C)), {C: at(3, 100)})
 
 
-def test_answer_must_be_enough_for_every_record() -> None:
+def test_response_must_be_enough_for_every_record() -> None:
     """B was promoted with changes that only it has, and went on with C, which had not caught up. B dies."""
     promoted = with_new_primary(record(any_one_of(A, B, C)), B, {B: at(3, 150), C: at(3, 100)}, DurabilityPolicy())
     assert promoted.durability == (any_one_of(A, B, C), any_one_of(B, C))

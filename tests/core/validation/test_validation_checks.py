@@ -197,17 +197,17 @@ def test_machines_at_two_sites_need_a_third_site() -> None:
 @pytest.mark.parametrize(
     "measured", [{"round_trip_us": 4000}, {"received": 0, "round_trip_us": -1, "shortest_us": -1}], ids=["busy", "mute"]
 )
-def test_machine_that_answers_late_or_never_is_no_second_site(measured: dict[str, object]) -> None:
+def test_machine_that_responds_late_or_never_is_no_second_site(measured: dict[str, object]) -> None:
     paths = {path: measured for path in PATHS if "n3" in path[:2]}
     assert ("warning", "validation_two_sites", "") not in found(report(paths=paths))
 
 
-def test_nothing_is_said_about_machines_that_have_not_answered() -> None:
+def test_nothing_is_said_about_machines_that_have_not_responded() -> None:
     given = build_report(Measurements(machines={}, unreachable={"n1": "no route to host"}), "now")
     assert [check.result for check in given.checks] == ["failed", *["not_run"] * 7]
 
 
-def test_new_machine_without_an_answer_is_no_fault_of_the_networks_of_the_cluster() -> None:
+def test_new_machine_without_a_response_is_no_fault_of_the_networks_of_the_cluster() -> None:
     nodes = {name: replace(facts, cluster="alpha") for name, facts in MACHINES.items()}
     cluster: dict[str, Any] = {"cluster": "alpha", "joining": {"n9": ()}, "unreachable": {"n9": "unknown host"}}
     given = build_report(Measurements(machines=nodes, logins={"n9": "root@n9"}, **cluster), "now")
@@ -215,7 +215,7 @@ def test_new_machine_without_an_answer_is_no_fault_of_the_networks_of_the_cluste
     assert "ssh root@n9 quorate" in problem.remedy
 
 
-def test_report_names_the_node_whose_database_member_gives_no_speed() -> None:
+def test_report_names_the_node_whose_etcd_member_gives_no_speed() -> None:
     nodes: dict[str, dict[str, object]] = {name: {"cluster": "alpha"} for name in ("n1", "n2", "n3")}
     nodes["n2"]["sync_ms"] = -1.0
     (storage,) = (one for one in report(nodes, cluster="alpha", votes=3).checks if one.area == "storage")

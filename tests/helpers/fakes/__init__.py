@@ -1,1 +1,1 @@
-"""The twins of the ports: they behave like the real adapters, but in memory."""
+"""The fakes of the ports: they behave like the real adapters, but in memory."""

@@ -1,4 +1,4 @@
-"""The twin of the port `ports.alerts`."""
+"""The fake of the port `ports.alerts`."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from quorate.ports.alerts import AlertMessage
 
 
 class MemoryAlertSender(MutableState):
-    """The twin in memory: it keeps all messages, and can fail."""
+    """The fake in memory: it keeps all messages, and can fail."""
 
     sent: list[tuple[str, AlertMessage]] = []
     """Each message that was sent, after the name of its receiver."""

@@ -1,4 +1,4 @@
-"""The twin of the port `ports.fencing`."""
+"""The fake of the port `ports.fencing`."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from quorate.ports.fencing import FenceAgentResult
 
 
 class MemoryAgents(MutableState, dict=True):  # tests replace methods
-    """The twin of fence agents in memory: it has plugs that are on or off, and answers that a test can set."""
+    """The fake of fence agents in memory: it has plugs that are on or off, and results that a test can set."""
 
     plugs: dict[str, bool] = {}
     """Says for the name of each plug if the plug is on."""
     installed: set[str] = field(default_factory=lambda: {"fence_twin"})
     answers: list[FenceAgentResult] = []
-    """The answers that the next calls return, whatever their action is."""
+    """The results that the next calls return, whatever their action is."""
     calls: list[dict[str, str]] = []
 
     def has(self, agent: str) -> bool:
@@ -23,7 +23,7 @@ class MemoryAgents(MutableState, dict=True):  # tests replace methods
         return agent in self.installed
 
     async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> FenceAgentResult:
-        """Carry out the action on the plug in memory, or return the next answer that a test has set."""
+        """Execute the action on the plug in memory, or return the next result that a test has set."""
         del timeout_s
         self.calls.append(dict(inputs))
         plug = inputs.get("plug", "")

@@ -1,4 +1,4 @@
-"""The twin of a light witness in memory: one record, the access of each node to this record, and faults for tests.
+"""The fake of a light witness in memory: one record, the access of each node to this record, and faults for tests.
 
 No method of this module waits.
 """
@@ -17,7 +17,7 @@ class MemoryWitness(MutableState):
     record: LightWitnessRecord | None = None
     cut_off: set[int] = set()
     lose_answers: set[int] = set()
-    """The nodes whose next `swap` is executed, but which get no answer to it."""
+    """The nodes whose next `swap` is executed, but which get no response to it."""
 
     def access_for(self, node: int) -> MemoryWitnessAccess:
         """Return the object with which this node reads and replaces the record."""

@@ -1,4 +1,4 @@
-"""The twin of the quorum storage in memory: one storage, and the access of each node to this storage.
+"""The fake of the quorum storage in memory: one storage, and the access of each node to this storage.
 
 `MemoryStorage` is the storage, and `access_for(node)` returns the `QuorumStorage` of a node. A test or the simulator
 can cut off nodes (`cut_off`), and can save and restore older copies. If `lock_ends_with_holder` is False, the lock of a

@@ -5,7 +5,7 @@ time.
 
 Revisions are counted as in etcd, because guards and watches depend on them:
 
-- an empty database has revision 1;
+- an empty store has revision 1;
 - a transaction that changes something raises the revision by one, however many keys it changes;
 - a transaction that changes nothing does not raise the revision (a guard is not met, there are no writes, or only
   missing keys are deleted);
@@ -34,7 +34,7 @@ from quorate.model.records import (
 from quorate.ports.store import RevisionCompacted, StoreRefused
 
 FIRST_REVISION = 1
-"""The revision of a database to which nothing was ever written, as in etcd."""
+"""The revision of a store to which nothing was ever written, as in etcd."""
 
 MAX_TXN_OPS = 2048
 """The largest number of guards, and also of writes, in one transaction. `adapters.etcd.member_config` sets the same
@@ -49,7 +49,7 @@ class MemoryEngine:
 
     def __init__(self) -> None:
         self.generation = 1
-        """A number in every position, which rises when the database is restored or formed again."""
+        """A number in every position, which rises when the store is restored or formed again."""
         self.revision = FIRST_REVISION
         self.compacted_revision = 0
         self._items: dict[str, KeyValue] = {}

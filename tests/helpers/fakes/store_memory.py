@@ -1,10 +1,10 @@
-"""The twin of the port `Store` in memory: callers and faults around a `MemoryEngine`.
+"""The fake of the port `Store` in memory: callers and faults around a `MemoryEngine`.
 
-`MemoryStore` is the database, and `store.client(name)` returns a `Store` for one user. Faults come from a queue of each
+`MemoryStore` is the store, and `store.client(name)` returns a `Store` for one user. Faults come from a queue of each
 client (`client.inject(...)`, one per call), or from a script, which is a function from a call to a fault.
 
-No method of this module sleeps. A late request or answer waits until `flush_late()` or `release_answers()` is called.
-Therefore a test decides the order of events, and can produce the worst cases of a real database (design §4 rule 8).
+No method of this module sleeps. A late request or response waits until `flush_late()` or `release_answers()` is called.
+Therefore a test decides the order of events, and can produce the worst cases of a real store (design §4 rule 8).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ __all__ = ["Call", "Fault", "MemoryClient", "MemoryEngine", "MemoryStore", "Scri
 
 
 class Fault(Enum):
-    """A fault that one call of the database can have.
+    """A fault that one call of the store can have.
 
     For a read, every fault except LATE_ANSWER raises StoreUnavailable.
     """
@@ -37,7 +37,7 @@ class Fault(Enum):
 
 
 class Call(LocalValue):
-    """One call of the database, which a script gets before the call is executed.
+    """One call of the store, which a script gets before the call is executed.
 
     A read has neither guards nor writes.
     """
@@ -58,21 +58,21 @@ class MemoryStore:
         self.engine = MemoryEngine()
         self.script = script
         self.alarm: str | None = None
-        """The alarm of the database: with NOSPACE it refuses every put, and with CORRUPT every call, as in etcd."""
+        """The alarm of the store: with NOSPACE it refuses every put, and with CORRUPT every call, as in etcd."""
         self._available = True
         self._late: deque[Call] = deque()
         self._answers: deque[asyncio.Event] = deque()
         self._clients: list[MemoryClient] = []
 
     def client(self, name: str = "client") -> MemoryClient:
-        """Return a new user of this database. `name` tells scripts who makes a call."""
+        """Return a new user of this store. `name` tells scripts who makes a call."""
         client = MemoryClient(self, name)
         self._clients.append(client)
         return client
 
     @property
     def available(self) -> bool:
-        """True if the database answers. If it is False, every call raises StoreUnavailable, and watches are blocked."""
+        """True if the store responds. If it is False, every call raises StoreUnavailable, and watches are blocked."""
         return self._available
 
     @available.setter
@@ -88,7 +88,7 @@ class MemoryStore:
     def flush_late(self) -> tuple[CommitResult | StoreError, ...]:
         """Execute the late commits now, in the order of the calls.
 
-        Only the caller of `flush_late` gets the answers to these commits.
+        Only the caller of `flush_late` gets the responses to these commits.
         """
         answers: list[CommitResult | StoreError] = []
         while self._late:
@@ -100,7 +100,7 @@ class MemoryStore:
         return tuple(answers)
 
     def release_answers(self) -> None:
-        """Send every answer that is waiting now to its caller."""
+        """Send every response that is waiting now to its caller."""
         while self._answers:
             self._answers.popleft().set()
 
@@ -161,7 +161,7 @@ class MemoryClient:
         self._watching = False
 
     def restore_watches(self) -> None:
-        """Connect the watches of this client again. Each watch continues at its former position."""
+        """Connect the watches of this client again. Each watch continues at its previous position."""
         self._watching = True
         self.wake()
 
@@ -182,7 +182,7 @@ class MemoryClient:
         snapshot = self._store.engine.read(keys, prefixes)
         if fault is Fault.LATE_ANSWER and not await self._store.answer_released(timeout_s):
             raise StoreUnavailable("no response in time")
-        await asyncio.sleep(0)  # other tasks may run between execution and answer, as with a real database
+        await asyncio.sleep(0)  # other tasks may run between execution and response, as with a real store
         return snapshot
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
@@ -205,7 +205,7 @@ class MemoryClient:
             raise StoreAlarm("NOSPACE")
         if fault is Fault.LATE_ANSWER and not await self._store.answer_released(timeout_s):
             raise CommitOutcomeUnknown("no response in time")
-        await asyncio.sleep(0)  # other tasks may run between execution and answer
+        await asyncio.sleep(0)  # other tasks may run between execution and response
         return committed
 
     async def watch(self, prefix: str, *, after_revision: int) -> AsyncGenerator[WatchBatch]:

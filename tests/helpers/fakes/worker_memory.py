@@ -1,4 +1,4 @@
-"""The twin of the worker process: a thread without limits. Jobs pass through the real channel."""
+"""The fake of the worker process: a thread without limits. Jobs pass through the real channel."""
 
 from __future__ import annotations
 

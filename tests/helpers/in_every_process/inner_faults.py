@@ -1,7 +1,7 @@
-"""Cause faults inside a running service: errors in all work that is not essential, or no free thread in any pool.
+"""Cause faults inside a running daemon: errors in all work that is not essential, or no free thread in any pool.
 
-A test writes one of `Fault` into the file that the variable `SWITCH` names, and sends SIGUSR2 to the service. The
-service confirms with a file that has its process id as suffix.
+A test writes one of `Fault` into the file that the variable `SWITCH` names, and sends SIGUSR2 to the daemon. The
+daemon confirms with a file that has its process id as suffix.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class _Faults:
 
 
 def install() -> None:
-    """Prepare the service of a node. Do nothing in other processes."""
+    """Prepare the daemon of a node. Do nothing in other processes."""
     if "quorate.node.daemon.main" not in sys.orig_argv:
         return
     faults, supervise, make_pool = _Faults(Path(os.environ[SWITCH])), Supervisor.run, ThreadLimiter.__init__

@@ -1,6 +1,6 @@
 """Notice what a server survives, but must not do: block its event loop, or have an error in a task.
 
-Each finding is appended to the file that the variable `FINDINGS` names. Only the processor time of the loop's own
+Each finding is appended to the file that the variable `FINDINGS` names. Only the CPU time of the loop's own
 thread counts, so a busy machine causes no finding. The limit grows while coverage is measured.
 """
 
@@ -26,7 +26,7 @@ from quorate.runtime.overriding import override
 
 FINDINGS = "QUORATE_TEST_HIDDEN_FAULTS"
 LONGEST_CALLBACK_S = 0.5
-"""The sentinel kills a service that makes no progress for about a second."""
+"""The sentinel kills a daemon that makes no progress for about a second."""
 
 _PRODUCT = "/src/quorate/"
 _NO_SERVERS = ("cli/", "lab/", "client/", "node/setup/", "sdk/testing")
@@ -65,12 +65,12 @@ def _places_in_loop() -> list[str]:
     while frame is not None:
         code = frame.f_code
         if code.co_filename.startswith("<frozen importlib"):
-            return []  # the limit for processor time finds a large import
+            return []  # the limit for CPU time finds a large import
         if _is_server_code(code.co_filename):
             places.append(f"{code.co_filename.rpartition(_PRODUCT)[2]}:{frame.f_lineno} {code.co_name}")
             is_driven |= bool(code.co_flags & (inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR))
         elif "/tests/" in code.co_filename and code.co_filename != __file__ and not places:
-            return []  # a twin in memory, or another helper of a test
+            return []  # a fake in memory, or another helper of a test
         is_driven |= code is _RUN_CALLBACK.__code__ and inner_is_server
         inner_is_server = _is_server_code(code.co_filename)
         frame = frame.f_back

@@ -10,7 +10,7 @@ import threading
 from pathlib import Path
 
 DIRECTORY = "QUORATE_TEST_COVERAGE"
-"""The environment variable with the folder for the figures."""
+"""The environment variable with the directory for the figures."""
 SAVE_EVERY_S = 4.0
 
 

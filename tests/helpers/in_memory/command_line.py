@@ -1,4 +1,4 @@
-"""A cluster that answers on a Unix socket in its own thread, and the command line that uses it."""
+"""A cluster that responds on a Unix socket in its own thread, and the command line that uses it."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class CommandLine:
     loop: asyncio.AbstractEventLoop
     root: Path
     printed: list[str] = field(default_factory=list)
-    """Everything that the commands have printed, and what the service has logged meanwhile."""
+    """Everything that the commands have printed, and what the daemon has logged meanwhile."""
 
     def run(self, *words: str, status: int = 0, charset: str = "utf-8") -> str:
         """Return the standard output of a command. If the command fails, standard error is included."""

@@ -13,7 +13,7 @@ from quorate.model.cluster.topology import AdapterStatus, NetworkSpec, NodeAdapt
 async def add_networks(world: NodeInMemory) -> None:
     """Add the networks a and b. Over b, node 1 loses heartbeats of node 2, and does not hear node 3.
 
-    Only node 1 has measurements. The other nodes hear everybody, according to the database.
+    Only node 1 has measurements. The other nodes hear everybody, according to the store.
     """
     for number, name in enumerate("ab", 1):
         network = NetworkSpec(id=name, name=name, prefixes=(f"127.0.{number}.0/24",))

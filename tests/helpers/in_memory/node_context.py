@@ -1,4 +1,4 @@
-"""The context of one node with a database in memory, without processes, for tests of single parts of the service."""
+"""The context of one node with a store in memory, without processes, for tests of single parts of the daemon."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ CLUSTER = ClusterSpec(id="c-1", name="alpha")
 
 
 class SmallNode:
-    """Node 1 of cluster alpha. `know` changes its replica as the watch would."""
+    """Node 1 of cluster alpha. `know` changes its cache as the watch would."""
 
     def __init__(self, root: Path) -> None:
         replica = SavedCluster(cluster_id=CLUSTER.id, cluster=CLUSTER, nodes=(NodeSpec(node=1, name="n1"),))
@@ -55,7 +55,7 @@ class SmallNode:
         self.context.view.apply(StorePosition(1, self._revision), [WatchEvent(key, encode(value), self._revision)])
 
     async def follow(self) -> None:
-        """Let the replica follow the database, until cancelled."""
+        """Let the cache follow the store, until canceled."""
         async for batch in self.context.store.watch("", after_revision=self.memory.engine.revision):
             self.context.view.apply(StorePosition(1, batch.position.revision + 1000), batch.changes)
 

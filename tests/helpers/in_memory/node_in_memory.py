@@ -1,7 +1,7 @@
-"""A node for tests of the API, CLI and console, without processes: a database in memory and a replica that follows it.
+"""A node for tests of the API, CLI and console, without processes: a store in memory and a cache that follows it.
 
-`NodeInMemory` is the twin of `control.execution.context.Context`. With `put` a test writes what coordinator and owners
-would write: members, assignments, facts.
+`NodeInMemory` is the fake of `control.execution.context.Context`. With `put` a test writes what coordinator and owners
+would write: members, assignments, status records.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ from quorate.wire.host_channel import ControlResponse, Json
 
 @dataclass
 class NodeInMemory:
-    """Implements Context with twins. Use it from one event loop."""
+    """Implements Context with fakes. Use it from one event loop."""
 
     signer: CertificateSigner
     node: int = 1
@@ -76,9 +76,9 @@ class NodeInMemory:
     agents: MemoryAgents = field(default_factory=MemoryAgents)
     alert_sender: MemoryAlertSender = field(default_factory=MemoryAlertSender)
     checks: dict[str, tuple[NodeCheck, ...]] = field(default_factory=dict)
-    """What the resource types answer if they are asked about this node."""
+    """What the resource types return if they are queried about this node."""
     control_answers: list[ControlResponse] = field(default_factory=list)
-    """What the resources of this node answer to the next operations of their types."""
+    """What the resources of this node return for the next operations of their types."""
     controlled: list[tuple[str, str, Json]] = field(default_factory=list)
     statuses: MachineInventory = field(default_factory=lambda: MachineInventory(host_name=""))
     path_states: tuple[PathState, ...] = ()
@@ -93,7 +93,7 @@ class NodeInMemory:
     """The key of node 1. All nodes of a test show its certificate."""
 
     age_s: float = 0.25
-    """How old the replica claims to be."""
+    """How old the cache claims to be."""
 
     def __post_init__(self) -> None:
         self.store: MemoryClient = self.engine.client("faces")
@@ -192,23 +192,23 @@ class NodeInMemory:
     # ---------------------------------------------------------------- what others would write
 
     async def put(self, *records: tuple[str, Value]) -> None:
-        """Write records, and wait until the replica has them."""
+        """Write records, and wait until the cache has them."""
         await self.engine.client("others").commit((), [Put(key, encode(value)) for key, value in records])
         await self.caught_up()
 
     async def caught_up(self) -> None:
-        """Wait until the replica has everything that is in the database now."""
+        """Wait until the cache has everything that is in the store now."""
         revision = self.engine.engine.revision
         while self.view.position.revision < revision:
             await self.events.wait_for_change()
 
     async def delete(self, *deleted_keys: str) -> None:
-        """Delete records, and wait until the replica has deleted them."""
+        """Delete records, and wait until the cache has deleted them."""
         await self.engine.client("others").commit((), [Delete(key) for key in deleted_keys])
         await self.caught_up()
 
     async def follow(self) -> None:
-        """Let the replica follow the database, until cancelled."""
+        """Let the cache follow the store, until canceled."""
         snapshot = await self.store.read(prefixes=[""])
         self.view.reset(snapshot.position, snapshot.items)
         self.events.observe(self.view, self.wall_time())
@@ -288,7 +288,7 @@ def node_spec(node: int) -> NodeSpec:
 
 
 def make_pki(file_paths: FilePaths, node: int = 1) -> pki.CertificateAndKey:
-    """Write the certificates and keys of a node. Return the user authority."""
+    """Write the certificates and keys of a node. Return the user CA."""
     key = pki.generate_key()
     request = pki.create_csr(key, f"node{node}").decode()
     credentials = issue_credentials(initial_keys(generate_keys("test", 1)), request, node_spec(node))
@@ -298,7 +298,7 @@ def make_pki(file_paths: FilePaths, node: int = 1) -> pki.CertificateAndKey:
 
 @contextlib.asynccontextmanager
 async def faces_world(root: Path, nodes: int = 3) -> AsyncIterator[NodeInMemory]:
-    """Return a node whose replica follows its database."""
+    """Return a node whose cache follows its store."""
     file_paths = FilePaths(root)
     make_pki(file_paths)
     certificate = ssl.PEM_cert_to_DER_cert((file_paths.pki / key_names.NODE_CERT_FILE).read_text())
@@ -315,7 +315,7 @@ async def faces_world(root: Path, nodes: int = 3) -> AsyncIterator[NodeInMemory]
 
 
 async def issue_client_certificate(world: NodeInMemory, directory: Path, name: str, role: RoleName) -> None:
-    """Issue a certificate for a person, and write it with its key into that folder."""
+    """Issue a certificate for a user, and write it with its key into that directory."""
     key = pki.generate_key()
     request = pki.create_csr(key, name).decode()
     expires_s = int(datetime.now(UTC).timestamp()) + 86_400

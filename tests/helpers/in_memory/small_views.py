@@ -25,7 +25,7 @@ from quorate.model.resources.workload import (
 
 
 class Cluster:
-    """A view that is written like a database. Nodes 1 to n are up, and node 1 is the coordinator."""
+    """A view that is written like a store. Nodes 1 to n are up, and node 1 is the coordinator."""
 
     def __init__(self, nodes: int = 3) -> None:
         self.view = ClusterView()

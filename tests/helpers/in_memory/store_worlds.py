@@ -1,7 +1,7 @@
-"""Two databases for the contract tests of stores: the in-memory twin, and a real etcd behind a faulty network.
+"""Two stores for the contract tests: the in-memory fake, and a real etcd behind a faulty network.
 
 `store` is the client with the faults, `other` a client without them. The faults have the same names for both databases.
-The twin simulates them; for etcd, a TCP proxy causes them.
+The fake simulates them; for etcd, a TCP proxy causes them.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from quorate.ports.store import Store
 
 
 class World(Protocol):
-    """One database with two clients."""
+    """One store with two clients."""
 
     @property
     def store(self) -> Store:
@@ -30,19 +30,19 @@ class World(Protocol):
         ...
 
     def lose_next_answer(self) -> None:
-        """The next request is executed, but its answer is lost."""
+        """The next request is executed, but its response is lost."""
         ...
 
     def hold_next_answer(self) -> None:
-        """The next request is executed, but its answer is delayed."""
+        """The next request is executed, but its response is delayed."""
         ...
 
     async def answer_is_held(self) -> None:
-        """Wait until the request was executed and its answer is delayed."""
+        """Wait until the request was executed and its response is delayed."""
         ...
 
     def release_answer(self) -> None:
-        """Deliver the delayed answer."""
+        """Deliver the delayed response."""
         ...
 
     def delay_next_execution(self) -> None:
@@ -67,7 +67,7 @@ class World(Protocol):
 
 
 class FakeWorld:
-    """The in-memory twin."""
+    """The in-memory fake."""
 
     def __init__(self) -> None:
         self._memory = MemoryStore()

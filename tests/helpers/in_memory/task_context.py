@@ -60,7 +60,7 @@ class GivenContext(NodeContext):
         self.is_coordinator = True
         self.is_listed_as_up = True
         self.urls: Mapping[int, str] | None = None
-        """The addresses of all members of the database, by node. None: those of the nodes' specifications."""
+        """The addresses of all etcd members, by node. None: those of the nodes' specs."""
         self.heard_nodes: Sequence[Heard] = ()
         self.clock: Callable[[], float] | None = None
         """The time of day, in seconds since 1970. None: the real one."""
@@ -106,5 +106,5 @@ class GivenContext(NodeContext):
 
 
 def logged(capsys: pytest.CaptureFixture[str]) -> list[str]:
-    """Return the sentences that the service has logged since the last call."""
+    """Return the sentences that the daemon has logged since the last call."""
     return [json.loads(line).get("detail", "") for line in capsys.readouterr().err.splitlines()]

@@ -30,7 +30,7 @@ USER: Final = "ann"
 
 
 class TwoNodes:
-    """A cluster whose nodes 1 and 2 answer clients, each behind a proxy."""
+    """A cluster whose nodes 1 and 2 serve clients, each behind a proxy."""
 
     def __init__(self, line: CommandLine) -> None:
         first = line.world

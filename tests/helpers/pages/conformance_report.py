@@ -158,7 +158,7 @@ def _of_module(item: pytest.Item) -> list[pytest.Mark]:
 
 
 REPORT: Final = pytest.StashKey["Report"]()
-"""The report of all collected tests, if the whole folder was collected."""
+"""The report of all collected tests, if the whole directory was collected."""
 
 
 def report_of(items: Iterable[pytest.Item]) -> Report:

@@ -116,7 +116,7 @@ class Beacons:
         self.machines.until(f"{since.group} goes on", is_done, seconds + TIMEOUT_S)
 
     def check_file(self, group: str, node: int, file: str) -> None:
-        """Fail for good if a step that the group has reported is not in its file, as this node reads it."""
+        """Fail permanently if a step that the group has reported is not in its file, as this node reads it."""
         reported = {" ".join(map(str, report)) for report in self.of(group)}
         check_nothing_lost(reported - set(self.machines.run(node, f"cat {file}").splitlines()))
 

@@ -14,7 +14,7 @@ TIMEOUT_S = 300.0
 
 
 def build_package(directory: Path, version: str, *options: str, sources: Path = ROOT) -> Path:
-    """Build a package of this version in the folder, and return its path."""
+    """Build a package of this version in the directory, and return its path."""
     build = ("env", f"PYTHONPATH={sources}/src", sources / "packaging/build")  # an older release has other modules
     return Path(output_of(*build, "--to", directory, "--version", version, *options))
 
@@ -25,7 +25,7 @@ def bundled_etcd() -> Path:
 
 
 def locked_tool(name: str) -> Path:
-    """Return the folder of a tool that `packaging/locks` names."""
+    """Return the directory of a tool that `packaging/locks` names."""
     return Path(output_of(sys.executable, ROOT / "packaging/inputs.py", "tool", name))
 
 

@@ -88,7 +88,7 @@ def who_has(client: Namespace, timeout_ms: int = 60, address: str = ADDRESS) -> 
 
 
 def six(cable: tuple[Namespace, Namespace]) -> tuple[Namespace, Namespace]:
-    """Return the same namespaces with additional IPv6 addresses, which can be used at once."""
+    """Return the same namespaces with additional IPv6 addresses, which can be used immediately."""
     for end, address in zip(cable, ("fd00:77::1", "fd00:77::2"), strict=True):
         run("ip", "-n", end.name, "addr", "add", f"{address}/64", "dev", "link0", "nodad")
     return cable

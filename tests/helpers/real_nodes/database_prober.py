@@ -2,7 +2,7 @@
 
     python -m real_nodes.database_prober --target 10.77.9.100:5432 --record FILE
 
-Several clients insert one row after the other into the table `written`. A client that gets no answer within its limit
+Several clients insert one row after the other into the table `written`. A client with no response within its timeout
 connects again. For each acknowledged commit, the record has a line with the boot time in seconds and the number of the
 row. After SIGTERM, the program ends with status 0.
 

@@ -48,7 +48,7 @@ def execute(cluster: Cluster, asked: str, command: Command) -> str:
         backends.start(cluster.lab.backend, machine, line, cluster.lab.bootstrap(lambda _: None).log_path(machine))
         return ""
     done = backends.run(cluster.lab.backend, machine, line, timeout_s=TIMEOUT_S, capture=True)
-    is_without_data = command.words == "status"  # a node without the database answers only with its problems
+    is_without_data = command.words == "status"  # a node without the store responds only with its problems
     assert done.returncode == 0 or is_without_data, f"{command} was refused: {done.stderr}"
     return done.stdout + done.stderr
 

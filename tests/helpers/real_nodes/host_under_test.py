@@ -1,4 +1,4 @@
-"""A real host process and the service's end of its channel, for tests. Sockets block, with a time limit."""
+"""A real host process and the daemon's end of its channel, for tests. Sockets block, with a timeout."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ children.keep_running("host-shared", tuple(sys.argv[2:]), 0.0)
 signal.pause()
 """
 BELOW_A_SENTINEL = (sys.executable, "-P", "-c", _SENTINEL)
-"""Starts a host as the sentinel does. The next arguments are the folder of the node, and the command of the host."""
+"""Starts a host as the sentinel does. The next arguments are the node's directory, and the command of the host."""
 
 
 def refusal(controller: Controller) -> str:
@@ -74,7 +74,7 @@ _MARKED_PATH = f"{os.environ['PATH']}:{_RUN}"
 
 
 class ServiceEnd:
-    """One connection of a service to the host."""
+    """One connection of a daemon to the host."""
 
     def __init__(self, path: Path) -> None:
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
@@ -184,7 +184,7 @@ class HostUnderTest:
 
 
 class SentinelEnd:
-    """The sentinel's end of the holdings channel. It accepts or refuses requests, and keeps the list of holdings."""
+    """The sentinel's end of the handle channel. It accepts or refuses requests, and keeps the list of handles."""
 
     def __init__(self, path: Path, *, grants: bool = True) -> None:
         self.grants = grants

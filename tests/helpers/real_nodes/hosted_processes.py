@@ -29,7 +29,7 @@ def hosted_processes(
 ) -> Iterator[ProcessManager]:
     """Offer the facility with a valid lease, until the end of the block. `sentinel` is the socket of a sentinel.
 
-    `log` gets the lines that the programs print. `answer` answers their requests to the cluster. `environment` has
+    `log` gets the lines that the programs print. `answer` handles their requests to the cluster. `environment` has
     variables for all of them.
     """
     launcher, handles = Launcher(), HandlesClient("test", sentinel)

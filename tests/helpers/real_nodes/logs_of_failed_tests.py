@@ -17,7 +17,7 @@ from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
 
 LINES = 40
 FEW = 8
-"""Lines from the logs of other processes than the service."""
+"""Lines from the logs of other processes than the daemon."""
 WIDTH = 300
 
 
@@ -33,7 +33,7 @@ def pytest_runtest_makereport(
 
 
 def ends_of_logs(lab: Path) -> Iterator[tuple[str, str]]:
-    """Yield a heading and the last lines of each log in the folder of a lab."""
+    """Yield a heading and the last lines of each log in the directory of a lab."""
     patterns = ("node*/node.log", "node*/log/*.log", "node*/root/var/log/quorate/*.log")
     for log in sorted(path for pattern in patterns for path in lab.glob(pattern)):
         with contextlib.suppress(OSError), log.open(encoding="utf-8", errors="replace") as file:

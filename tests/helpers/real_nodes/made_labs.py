@@ -1,4 +1,4 @@
-"""Labs for tests. Each has its own folder, uses the programs of this environment, and is removed at the end."""
+"""Labs for tests. Each has its own directory, uses the programs of this environment, and is removed at the end."""
 
 from __future__ import annotations
 
@@ -25,15 +25,15 @@ from quorate.node.config.paths import FilePaths
 
 COMMAND_TIMEOUT_S = 60.0
 PROFILE = os.environ.get("QUORATE_TEST_PROFILE", "default")
-"""Timings of the labs. Nodes with the profile `fast` need twice the processor time, so only the soak uses it."""
+"""Timings of the labs. Nodes with the profile `fast` need twice the CPU time, so only the soak uses it."""
 A_PROGRAM = ("--type", "Generic Application", "--set", f"user={OWN_USER}")
 """Options of `resource create`."""
 
 
 @contextlib.contextmanager
 def lab_directory() -> Iterator[Path]:
-    """Choose the folder of a new lab, and remove the lab at the end."""
-    # The path of a socket has at most 107 bytes, and the folders of pytest have long names.
+    """Choose the directory of a new lab, and remove the lab at the end."""
+    # The path of a socket has at most 107 bytes, and the directories of pytest have long names.
     with (
         tempfile.TemporaryDirectory(prefix="q", ignore_cleanup_errors=True) as short,
         pytest.MonkeyPatch.context() as environment,
@@ -131,7 +131,7 @@ def run_long(lab: Lab, *words: str) -> str:
 def shown(lab: Lab, *words: str, on: int = 1) -> dict[str, Any]:
     """Run `quorate ... --json` on a node, and return what this node shows. Return nothing if the command fails.
 
-    Without an endpoint, a machine whose node does not run yet can use root's profile, and get another node's answer.
+    Without an endpoint, a machine whose node does not run yet can use root's context, and get another node's response.
     """
     root = Path(lab.backend.environment(lab.machine(on)).get("QUORATE_ROOT", "/"))
     done = quorate(lab, on, *words, "--json", "--endpoint", f"unix:{FilePaths(root).daemon_socket}")
@@ -150,7 +150,7 @@ def node_states(lab: Lab, on: int = 1) -> dict[str, str]:
 
 
 def group_names(listed: dict[str, Any]) -> set[str]:
-    """Return the names in an answer of `quorate group list --json`."""
+    """Return the names in the output of `quorate group list --json`."""
     return {group["name"] for group in listed["groups"]}
 
 

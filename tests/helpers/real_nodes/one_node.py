@@ -1,4 +1,4 @@
-"""A whole node as real processes on loopback, with all its files in one folder."""
+"""A whole node as real processes on loopback, with all its files in one directory."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ PORTS = {"api": 27400, "heartbeat": 27401, "client": 27402, "peer": 27403}
 
 
 class Node:
-    """One node in a folder. It can be started and killed several times. `prefix` is a command that executes it."""
+    """One node in a directory. It can be started and killed several times. `prefix` is a command that executes it."""
 
     def __init__(self, root: Path, *, address: str = ADDRESS, prefix: tuple[str, ...] = (), **more: str) -> None:
         self.file_paths = FilePaths(root)
@@ -64,7 +64,7 @@ class Node:
         return self.sentinel
 
     def get(self, path: str, method: str = "GET") -> bytes | None:
-        """Return the answer to a request over the node's own socket, or None if nobody answers yet."""
+        """Return the response to a request over the node's own socket, or None if nobody responds yet."""
         with closing(socket.socket(socket.AF_UNIX)) as connection, closing(HTTPConnection("node")) as http:
             connection.settimeout(5.0)
             try:
@@ -78,14 +78,14 @@ class Node:
         return content if answer.status < 300 else None
 
     def status(self) -> ClusterStatus | None:
-        """Return the state of the cluster, or None if nobody answers yet."""
+        """Return the state of the cluster, or None if nobody responds yet."""
         content = self.get("/v1/cluster")
         return decode(content, ClusterStatus) if content is not None else None
 
     def leads(self, epoch: int = 1) -> bool:
         """Return True if the node is up and the coordinator in that epoch or a later one.
 
-        The records of its former incarnation say the same, but with an earlier epoch.
+        The records of its previous incarnation say the same, but with an earlier epoch.
         """
         status = self.status()
         if status is None or status.coordinator != "n1" or status.epoch < epoch:

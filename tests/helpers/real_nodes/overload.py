@@ -39,13 +39,13 @@ class NodeLogs:
     """The lines that the sentinels of a lab have logged since this object was made."""
 
     def __init__(self, directory: Path) -> None:
-        """Note how long the logs are. `directory` is the folder of the lab."""
+        """Note how long the logs are. `directory` is the directory of the lab."""
         self._sizes = {path: path.stat().st_size for path in directory.glob("node*/node.log")}
 
     def stops(self) -> list[str]:
-        """Return the lines which say that a node ended or froze its resources, or killed a service that seemed to hang.
+        """Return the lines which say that a node killed or froze its resources, or killed a daemon that seemed to hang.
 
-        If no node has lost its power, its networks or its database, these stops were needless.
+        If no node has lost its power, its networks or the store, these stops were needless.
         """
         found = []
         for path, size in self._sizes.items():

@@ -1,4 +1,4 @@
-"""The database as the member of one node has it, independent of the other members."""
+"""The store as the etcd member of one node has it, independent of the other members."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def file_paths(lab: Lab, number: int) -> FilePaths:
 
 @asynccontextmanager
 async def member_of(lab: Lab, number: int) -> AsyncIterator[PrefixedStore]:
-    """Open the database through the member of that node only."""
+    """Open the store through the etcd member of that node only."""
     where = file_paths(lab, number)
     identity = load_identity(where)
     assert identity is not None

@@ -1,4 +1,4 @@
-"""Strangers around a PostgreSQL database: on the wire, at the port of a primary, and in the place of a replica."""
+"""Attackers around a PostgreSQL database: on the wire, at the port of a primary, and in the place of a replica."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ async def wire(node: int, to: int) -> AsyncIterator[bytearray]:
 async def false_primary(
     node: int, tls: ssl.SSLContext | None, answer: bytes, visits: asyncio.Queue[None]
 ) -> AsyncIterator[bytearray]:
-    """Give each login this answer, and record what the client sends afterwards: a password, or a question."""
+    """Give each login this response, and record what the client sends afterwards: a password, or a query."""
     got = bytearray()
 
     async def serve(reader: Reader, writer: Writer) -> None:

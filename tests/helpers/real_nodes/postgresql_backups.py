@@ -33,7 +33,7 @@ UPGRADE_PAGE = Path(__file__).parents[3] / "docs/howto/postgresql-upgrade.md"
 
 
 def use_repository(replicas: Replicas, *options: str, **properties: PropertyValue) -> Path:
-    """Let all replicas back up into one new folder, and return it. Only the first backup is made by itself."""
+    """Let all replicas back up into one new directory, and return it. Only the first backup is made by itself."""
     directory = replicas.directory / "repository"
     directory.mkdir()
     shutil.chown(directory, "postgres")
@@ -110,7 +110,7 @@ async def adopt(replicas: Replicas, node: int, directory: str, generation: int, 
 
 
 async def copy_adopted(replicas: Replicas, node: int, primary: int, *given_up: str) -> None:
-    """Give a replica its first copy after an adoption, and let the primary rely on it."""
+    """Give a replica its first base backup after an adoption, and let the primary rely on it."""
     replicas[node].given_up = given_up
     await replicas[node].rebuild(at(primary))
     replicas[node].given_up = ()
@@ -124,7 +124,7 @@ async def identity_of(node: int) -> str:
 def backup_after_gaps(first: str, logs: Iterable[str]) -> str:
     """Return the first backup, or the one that a primary has made after it has logged a gap. Any other gap is a fault.
 
-    A primary whose copy is younger than the missing file cannot archive it.
+    A primary whose base backup is younger than the missing file cannot archive it.
     """
     made = (
         str(one[1]) for log in logs for one in re.finditer(r"(?s)no restore can pass.*?backup (\S+) is complete", log)

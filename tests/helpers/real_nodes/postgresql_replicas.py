@@ -189,7 +189,7 @@ async def execute(*words: str) -> None:
 
 
 async def ask(node: int, statement: str, database: str = "postgres") -> str:
-    """Return the answer to a client, also if it is an error."""
+    """Return the response to a client, also if it is an error."""
     pipe, both = asyncio.subprocess.PIPE, asyncio.subprocess.STDOUT
     client = await asyncio.create_subprocess_exec(*psql(node, database), "-c", statement, stdout=pipe, stderr=both)
     return (await client.communicate())[0].decode()
@@ -222,7 +222,7 @@ def allow_alter_system(replicas: Replicas, version: str = VERSION) -> None:
 
 
 async def watch_until(replica: Postgresql, node: int, statement: str, answer: str) -> None:
-    """Ask a standby what the resource host asks it, until a client gets this answer from the node."""
+    """Query a standby as the resource host does, until a client gets this response from the node."""
     async with asyncio.timeout(3 * TIMEOUT_S):
         while answer not in await ask(node, statement):
             await replica.position()

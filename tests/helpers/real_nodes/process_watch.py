@@ -79,7 +79,7 @@ class ProcessWatch:
         while not over.wait(self._pause_s):
             active = [machine for machine in self._lab.plan.node_machines if self._is_active(machine)]
             self.has_seen_group |= bool(active)
-            # The process lists are read one after the other. So the group is active on two machines at once only if it
+            # The process lists are read one after the other. So the group is active on two machines together only if it
             # is still active on the first machine after the others were read.
             if len(active) > 1 and self._is_active(active[0]):
                 self.active_on_two_nodes.append(f"{' and '.join(m.name for m in active)} at {boot_time_s():.3f} s")

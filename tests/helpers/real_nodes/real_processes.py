@@ -51,7 +51,7 @@ def has_ended(pid: int) -> bool:
 
 
 def priority_of(pid: int) -> tuple[int, int]:
-    """Return the nice values of a process and of its session, if the kernel shares processor time by session."""
+    """Return the nice values of a process and of its session, if the kernel shares CPU time by session."""
     own = os.getpriority(os.PRIO_PROCESS, pid)
     session = Path(f"/proc/{pid}/autogroup")
     return own, int(session.read_text().split()[-1]) if session.exists() else own

@@ -26,7 +26,7 @@ from quorate.sdk.replicated_type import Promotion, Replica
 
 PORT: Final = 21_000 + os.getpid() % 1_000  # several test files can run at the same time
 KEY: Final = bytes(HEARTBEAT_KEY_BYTES)
-"""The key of the cluster from which the authority is derived."""
+"""The key of the cluster from which the CA is derived."""
 SECRETS: Final = {"password": 'it\'s a \\ : "$word"'}
 NAME = "redis" if shutil.which("redis-server") else "valkey"
 TIMEOUT_S: Final = 60.0
@@ -58,7 +58,7 @@ def at(node: int) -> Replica:
 
 
 async def ask(node: int, *command: str, password: str = SECRETS["password"], port: int = PORT) -> str:
-    """Return the answer to a client, also if it is an error."""
+    """Return the response to a client, also if it is an error."""
     words = (f"{NAME}-cli", "-h", f"127.0.0.{node}", "-p", str(port), *command)
     client = await asyncio.create_subprocess_exec(
         *words,
@@ -70,7 +70,7 @@ async def ask(node: int, *command: str, password: str = SECRETS["password"], por
 
 
 async def administer(replica: Redis, *command: str) -> str:
-    """Return the answer to an administrator of the node, who can read the password of the cluster's user."""
+    """Return the response to an administrator of the node, who can read the password of the cluster's user."""
     password = Path(replica._server.files.password_file).read_text()  # noqa: ASYNC240 - it is in memory
     return await ask(int(replica.context.node[1:]), "--user", CLUSTER_USER, *command, password=password)
 

@@ -87,7 +87,7 @@ class WrittenDisk:
         return re.findall(r"acknowledged ([0-9a-f]{8}) ([0-9]+);", self._console(number))
 
     def is_copying(self, number: int) -> bool:
-        """Return True if the kernel of a node has last reported that it sends or receives a copy."""
+        """Return True if the kernel of a node has last reported that it sends or receives a resync."""
         return re.findall(r"conn\( \w+ -> (\w+) \)", self._console(number))[-1] in {"SyncSource", "SyncTarget"}
 
     def _console(self, number: int) -> str:
@@ -118,7 +118,7 @@ class WrittenDisk:
         return roles.get("primary") == number and "complete" not in roles
 
     def begin_whole_copy(self, primary: int) -> None:
-        """Let the disk of the standby fail for a moment, and wait until the new copy runs. It takes over a second."""
+        """Let the disk of the standby fail for a moment, and wait until the resync runs. It takes over a second."""
         FAILURES["disk of the standby"](self, primary)
         self.machines.until("the copy has begun", lambda: self.is_copying(1) and self.is_copying(2), every_s=0.5)
 

@@ -1,4 +1,4 @@
-"""Silences of all networks on real nodes, and a client whose connection stays open across them."""
+"""Outages of all networks on real nodes, and a client whose connection stays open across them."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def program_group(cluster: Cluster, name: str, node: str, command: str, *setting
 def open_connection(cluster: Cluster, node: str) -> Iterator[Callable[[str], Callable[[], str]]]:
     """Connect a client to a new group `echo` with its own address.
 
-    The result sends a word, and returns the function that waits for the answer.
+    The result sends a word, and returns the function that waits for the response.
     """
     cli, backend = cluster.scenario.cli, cluster.lab.backend
     with program_group(cluster, "echo", node, "/bin/sleep 86400"):
@@ -98,7 +98,7 @@ def until_suspended(cluster: Cluster, *nodes: str) -> None:
 
 @contextlib.contextmanager
 def frozen_by_a_silence(lab: Lab, pids: Collection[int], at_least_s: float = 0.0) -> Iterator[None]:
-    """Silence all networks during this context, which begins when these processes are frozen. They must go on."""
+    """Partition all networks during this context, which begins when these processes are frozen. They must resume."""
     assert pids
     assert all(map(can_run, pids))
     began_s = lab.partition_all()
@@ -128,7 +128,7 @@ def check_survivor_keeps_its_program(lab: Lab, survivor: int, lose_other: Callab
 
 
 def listed(cluster: Cluster, node: str, key: str, *words: str) -> list[dict[str, Any]]:
-    """Return one list from the answer to a command."""
+    """Return one list from the response to a command."""
     found = cluster.read_json(node, *words)[key]
     assert isinstance(found, list)
     return found

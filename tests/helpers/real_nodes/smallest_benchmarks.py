@@ -21,7 +21,7 @@ OF_COSTS: Final = tuple(
     for one in BENCHMARKS
     if one.name not in (*OF_FAILURES, *OF_SERVICES, *OF_OTHER_CLUSTERS, *ON_VIRTUAL_MACHINES)
 )
-"""All others, so that a new benchmark has a test at once."""
+"""All others, so that a new benchmark has a test immediately."""
 
 
 def check_benchmark(name: str) -> None:

@@ -8,7 +8,7 @@ from quorate.lab.cluster import Lab
 
 
 def allow_logins(lab: Lab, source: int) -> None:
-    """Name the machines n1, n2 and so on, and let root on the machine `source` log in to all without a question."""
+    """Name the machines n1, n2 and so on, and let root on the machine `source` log in to all without a prompt."""
     machines = lab.plan.node_machines
     hosts = "".join(f"{one.networks[0].address(one.host)} n{one.number}\n" for one in machines)
     execute(lab, source, "mkdir -p /root/.ssh; rm -f /root/.ssh/id_ed25519*")

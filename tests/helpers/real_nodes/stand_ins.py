@@ -57,7 +57,7 @@ while True:
 
 
 def make(directory: Path) -> Path:
-    """Write the programs into this folder. Add it to PYTHONPATH and PATH."""
+    """Write the programs into this directory. Add it to PYTHONPATH and PATH."""
     programs = {
         # All other modules are the real ones.
         "quorate/__init__.py": "import pkgutil\n__path__ = pkgutil.extend_path(__path__, __name__)\n",

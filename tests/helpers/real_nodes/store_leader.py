@@ -1,4 +1,4 @@
-"""Print the name of the node whose member is the leader of the database. Benchmarks run this program on a node."""
+"""Print the name of the node whose member is the etcd leader. Benchmarks run this program on a node."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from quorate.node.store_client import tls_context
 
 
 async def leader(file_paths: FilePaths) -> str:
-    """Return the name of the node whose member is the leader, or an empty text if no member answers."""
+    """Return the name of the node whose member is the leader, or an empty string if no member responds."""
     identity = load_identity(file_paths)
     if identity is None:
         return ""

@@ -1,10 +1,10 @@
-"""Write to the database again and again, and record when each write was acknowledged.
+"""Write to the cluster database again and again, and record when each write was acknowledged.
 
 Tests run this program on a node, with the node's certificate. The program ends after the given number of seconds. Each
 write has its own key with a number. The record has the boot time and the number of each acknowledged write.
 
     python -m real_nodes.store_prober <record> <seconds>
-    python -m real_nodes.store_prober <record> missing      # acknowledged numbers that are not in the database
+    python -m real_nodes.store_prober <record> missing      # acknowledged numbers that are not in the store
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ KEYS: Final = "app/store-prober/"
 PAUSE_S: Final = 0.005
 READ_TIMEOUT_S: Final = 10.0
 TIMEOUT_S: Final = 0.25
-"""The time limit of one write, in seconds. After this time, the program tries the next write, as a service would do."""
+"""The timeout of one write, in seconds. After this time, the program tries the next write, as a daemon would do."""
 
 
 async def write(record: Path, seconds: float) -> None:
-    """Write to the database for `seconds` seconds, and add a line to the record for each acknowledged write."""
+    """Write to the store for `seconds` seconds, and add a line to the record for each acknowledged write."""
     until_s = boot_time_s() + seconds
     number = 0
     async with _store() as store:
@@ -51,7 +51,7 @@ async def write(record: Path, seconds: float) -> None:
 
 
 async def missing(record: Path) -> list[int]:
-    """Return the numbers of writes that were acknowledged, but are missing in the database."""
+    """Return the numbers of writes that were acknowledged, but are missing in the store."""
     prefix = f"{KEYS}{record.stem}/"
     lines = (await in_thread(record.read_text)).splitlines()  # read first: a writer may still run
     async with _store() as store:
@@ -66,7 +66,7 @@ async def _store() -> AsyncIterator[PrefixedStore]:
     identity = load_identity(file_paths)
     if identity is None:
         raise SystemExit("this machine is not a node")
-    # Connect to the node's own database member first, as the service does (design §3).
+    # Connect to the node's own etcd member first, as the daemon does (design §3).
     nodes = sorted(
         load_saved_cluster(file_paths, identity).nodes, key=lambda spec: (spec.node != identity.node, spec.node)
     )

@@ -1,4 +1,4 @@
-"""A client that writes to the database without a pause, and logs every write that was acknowledged.
+"""A client that writes to the store without a pause, and logs every write that was acknowledged.
 
 It writes numbered keys, and the log is on disk. It runs on a node as its own program, with the node's certificate and
 client of etcd. If the result of a write is unknown, the client does not repeat it, and continues with the next number.
@@ -39,7 +39,7 @@ async def write(store: Store, log: Path) -> None:
 
 
 async def read(store: Store) -> None:
-    """Print every number that is in the database."""
+    """Print every number that is in the store."""
     snapshot = await store.read(prefixes=[PREFIX], timeout_s=5.0)
     assert all(int(item.key.removeprefix(PREFIX)) == int(item.value) for item in snapshot.items)
     print("\n".join(item.value.decode() for item in snapshot.items))

@@ -32,7 +32,7 @@ TIMEOUT_S = 20.0
 
 INTERRUPTION_MS = 250.0
 """The shortest gap in the record that counts as an interruption, even without a failed probe. It is a third of the
-shortest takeover, and longer than a prober waits for a processor while another lab runs. `bench/` measures gaps
+shortest takeover, and longer than a prober waits for a CPU while another lab runs. `bench/` measures gaps
 exactly."""
 
 
@@ -47,7 +47,7 @@ def until(what: str, holds: Callable[[], bool], timeout_s: float = TIMEOUT_S) ->
         now_s = boot_time_s()
         if now_s > deadline_s:
             raise AssertionError(f"after {timeout_s:.0f} s still not: {what}")
-        tick.wait(max(0.05, 2 * (now_s - began_s)))  # the checks must not use the processor time of the nodes
+        tick.wait(max(0.05, 2 * (now_s - began_s)))  # the checks must not use the CPU time of the nodes
 
 
 class Cluster:
@@ -59,7 +59,7 @@ class Cluster:
         self.timings = PROFILES[self.lab.plan.profile]
 
     def read_json(self, node: str, *words: str) -> dict[str, object]:
-        """Return the answer of `quorate ... --json` on that node."""
+        """Return the output of `quorate ... --json` on that node."""
         answer = json.loads(self.scenario.cli(node, *words, "--json"))
         assert isinstance(answer, dict)
         return answer
@@ -86,7 +86,7 @@ class Cluster:
         return [e.machine for e in entries if e.event == "group online" and e.fields.get("group_name") == GROUP_NAME]
 
     def until_answering(self, *nodes: str) -> str:
-        """Wait until one of these nodes answers the prober. Return that node."""
+        """Wait until one of these nodes responds to the prober. Return that node."""
         until(f"{GROUP_NAME} answers from {nodes}", lambda: self.scenario.serving_node() in nodes)
         return self.scenario.serving_node()
 
@@ -103,7 +103,7 @@ class Cluster:
         """Wait until the witness reports this state of the node."""
 
         def has_state() -> bool:
-            with contextlib.suppress(LabError):  # a service that has just started has not read the database yet
+            with contextlib.suppress(LabError):  # a daemon that has just started has not read the store yet
                 return self.states(witness)[node] == state
             return False
 
@@ -194,7 +194,7 @@ class Cluster:
             self.scenario.reset_failures()  # those of one test must not put a node into quarantine in the next one
         if len(store["voters_up"]) != len(nodes) or any(node["state"] != "up" for node in nodes):
             return False
-        # After a start of all nodes, the database still lists their former incarnations as up.
+        # After a start of all nodes, the store still lists their previous incarnations as up.
         return all(self.lease(node["name"]).lease_until_s > boot_time_s() for node in nodes)
 
 

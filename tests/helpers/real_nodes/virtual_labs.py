@@ -58,7 +58,7 @@ class Machines:
         deadline_s = self.now_s() + timeout_s
         while not holds():
             assert self.now_s() < deadline_s, f"after {timeout_s:.0f} s of the machines still not: {what}"
-            next_s = self.now_s() + every_s  # the checks must not use the processor time of the nodes
+            next_s = self.now_s() + every_s  # the checks must not use the CPU time of the nodes
             while (left_s := next_s - self.now_s()) > 0:
                 threading.Event().wait(max(left_s, 0.02))
 
@@ -104,7 +104,7 @@ class Machines:
         return done.stdout
 
     def shown(self, *words: str, on: int = 0) -> dict[str, Any]:
-        """Return the answer of `quorate ... --json`, or nothing if the node cannot answer."""
+        """Return the output of `quorate ... --json`, or nothing if the node cannot respond."""
         done = self.try_quorate(*words, "--json", on=on)
         if done.returncode:
             print("quorate", *words, *(done.stdout + done.stderr).split())  # for the report of a failed test
@@ -160,7 +160,7 @@ class Machines:
         self.until("the change is accepted", lambda: self.try_quorate(*words, on=3 - number).returncode == 0)
 
     def check_change(self, text: str) -> None:
-        """Fail for good if the cluster lacks the change of `change_without`."""
+        """Fail permanently if the cluster lacks the change of `change_without`."""
         check_nothing_lost({text} - {self.shown("status")["properties"]["description"]})
 
     def restore(self) -> None:
@@ -174,7 +174,7 @@ class Machines:
         self.until_complete(voters=self.voters)
 
     def boot_id(self, number: int) -> str:
-        """Return the id of a machine's boot, or nothing if the machine does not answer."""
+        """Return the id of a machine's boot, or nothing if the machine does not respond."""
         return self.attempt(number, "cat /proc/sys/kernel/random/boot_id").stdout
 
     def until_booted_again(self, number: int, boot_id: str) -> None:
@@ -185,11 +185,11 @@ class Machines:
     def reboot(self, number: int) -> None:
         """Reboot a machine in order, and wait until it is back."""
         before = self.boot_id(number)
-        self.attempt(number, "systemctl reboot")  # ssh can end before the command has answered
+        self.attempt(number, "systemctl reboot")  # ssh can exit before the command has responded
         self.until_booted_again(number, before)
 
     def keep_logs(self, directory: Path) -> None:
-        """Copy the console of each machine into a new folder, and also its logs if the machine answers."""
+        """Copy the console of each machine into a new directory, and also its logs if the machine responds."""
         directory.mkdir(parents=True)
         for machine in self.lab.plan.node_machines:
             shutil.copy(self.lab.directory / machine.name / qemu.CONSOLE_LOG, directory / f"{machine.name}.console")

@@ -61,7 +61,7 @@ class Witness:
             self._process = None
 
     def processes(self) -> list[int]:
-        """Return the processes of the witness host: the host itself, and its database member."""
+        """Return the processes of the witness host: the host itself, and its etcd member."""
         assert self._process is not None
         pid = self._process.pid
         return [pid, *map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())]

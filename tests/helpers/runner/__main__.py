@@ -52,7 +52,7 @@ def main(
 ) -> None:
     """Run every check of the project, or only the tests in these files and directories. Install what they need.
 
-    The last line begins with `N passed, N failed`, and counts checks such as lint as tests. For a quick answer, run
+    The last line begins with `N passed, N failed`, and counts checks such as lint as tests. For a quick result, run
     plain `pytest` instead.
     """
     parts, record = soak.read_parts(ROOT), soak.read_record(ROOT)

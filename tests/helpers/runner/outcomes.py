@@ -11,7 +11,7 @@ import pytest
 from quorate.runtime.clock import boot_time_s
 
 WITH_REAL_NODES: Final = ("tests/demo/", "tests/lab/", "tests/packaging/")
-"""The folders with tests on real nodes."""
+"""The directories with tests on real nodes."""
 REASON_LENGTH: Final = 1500
 
 Result = Literal["passed", "skipped", "failed"]

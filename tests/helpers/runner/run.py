@@ -25,12 +25,12 @@ from runner.stalls import Stall, read_stalls
 
 PYTEST: Final = (sys.executable, "-m", "pytest", "-q", "-rfE", "--tb=short")
 NICENESS: Final = 5
-"""Tests in the background give way to real nodes, but still get a quarter of a processor beside a busy program."""
+"""Tests in the background give way to real nodes, but still get a quarter of a CPU beside a busy program."""
 _ADVICE: Final = "read the first failure, and find its cause; run this test alone: .venv/bin/python -m pytest TEST"
 
 
 def threads_below(pid: int) -> list[Path]:
-    """Return the folders in /proc of all threads of a process and of its descendants."""
+    """Return the directories in /proc of all threads of a process and of its descendants."""
     threads = list[Path]()
     with contextlib.suppress(OSError):  # the process has ended
         for thread in Path(f"/proc/{pid}/task").iterdir():
@@ -61,7 +61,7 @@ def _as_root(words: list[str], variables: Mapping[str, str]) -> list[str]:
 
 
 class Run:
-    """Runs programs in the folder `root`, and keeps its own files in `scratch`.
+    """Runs programs in the directory `root`, and keeps its own files in `scratch`.
 
     A run in the `background` writes into that file, and its tests have a lower priority.
     """
@@ -127,7 +127,7 @@ class Run:
         as_root: bool = False,
         plugins: Sequence[str] = (),
     ) -> None:
-        """Run pytest, and then once more the tests on real nodes that have failed while the machine stood still."""
+        """Run pytest, and then once more the tests on real nodes that have failed while the machine stalled."""
         self.say(f"\n== {heading}")
         began_s = boot_time_s()
         options = [*(word for name in (*plugins, "runner.outcomes") for word in ("-p", name)), *options]

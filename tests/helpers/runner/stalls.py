@@ -1,7 +1,7 @@
-"""Measure when the machine itself stands still, as a virtual machine does while its host is busy or moves it.
+"""Measure when the machine itself stalls, as a virtual machine does while its host is busy or moves it.
 
 A process of its own sleeps for a moment, again and again, and notes each sleep that took too long. The time in which
-it waited for a processor does not count. So a machine that is only busy, also with our own tests, has no stalls.
+it waited for a CPU does not count. So a machine that is only busy, also with our own tests, has no stalls.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from quorate.runtime.clock import boot_time_s
 
 SLEEP_S: Final = 0.02
 SHORTEST_STALL_S: Final = 0.25
-"""Nodes with the default timings suspect each other after 0.3 s of silence, of which 0.1 s are a heartbeat's pause."""
+"""With default timings, nodes suspect each other after 0.3 s without heartbeats, of which 0.1 s are the interval."""
 
 
 class Stall(NamedTuple):
-    """The machine stood still for `length_s` seconds, until the boot time `ended_s`."""
+    """The machine stalled for `length_s` seconds, until the boot time `ended_s`."""
 
     ended_s: float
     length_s: float
@@ -49,7 +49,7 @@ def measuring_stalls(path: Path) -> Iterator[int]:
 
 
 def _own_time_s() -> tuple[float, float]:
-    """Return the boot time, and the same without the seconds that this process has waited for a processor."""
+    """Return the boot time, and the same without the seconds that this process has waited for a CPU."""
     figures = Path("/proc/self/schedstat")
     while True:
         before, now_s, after = figures.read_text().split()[1], boot_time_s(), figures.read_text().split()[1]

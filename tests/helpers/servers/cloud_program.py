@@ -1,7 +1,7 @@
 """A small cloud on one port: the metadata services and APIs of AWS and Hetzner, and a proxy that causes faults.
 
-moto has the route tables. It does not take a secondary address from its former interface, so these addresses and
-Hetzner have twins. A machine is known by the last number of its address, or by a path that begins with its number.
+moto has the route tables. It does not take a secondary address from its previous interface, so these addresses and
+Hetzner have fakes. A machine is known by the last number of its address, or by a path that begins with its number.
 """
 
 from __future__ import annotations

@@ -63,7 +63,7 @@ class EtcdMembers:
         return list(self.settings)
 
     def client_url(self, name: str) -> str:
-        """Return the URL at which that member answers clients."""
+        """Return the URL at which that member serves clients."""
         return f"{'https' if self._tls else 'http'}://{self.settings[name].client}"
 
     def client_urls(self, first: str | None = None) -> list[str]:
@@ -110,7 +110,7 @@ class EtcdMembers:
         process.wait()
 
     def pause(self, name: str) -> None:
-        """Stop the member as on a machine that hangs: connections stay open, but nothing answers."""
+        """Stop the member as on a machine that hangs: connections stay open, but nothing responds."""
         self._running[name].send_signal(signal.SIGSTOP)
 
     def resume(self, name: str) -> None:

@@ -1,6 +1,6 @@
-"""Certificates for test members, valid for an hour: one authority, and one certificate for all members.
+"""Certificates for test members, valid for an hour: one CA, and one certificate for all members.
 
-`adapters.pki` makes the authorities of the product.
+`adapters.pki` creates the CAs of the product.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _SIGNS_CERTIFICATES = x509.KeyUsage(False, False, False, False, False, True, Fal
 
 
 def certificates(directory: Path) -> MemberTls:
-    """Write an authority, and a certificate with its key, into `directory`.
+    """Write a CA, and a certificate with its key, into `directory`.
 
     The certificate is valid for servers and clients. The gateway of etcd uses the server's certificate when it connects
     to the gRPC port. Without client usage, the port would refuse the gateway.
@@ -56,7 +56,7 @@ def certificates(directory: Path) -> MemberTls:
 
 
 def client_context(tls: MemberTls, *, certificate: bool = True) -> ssl.SSLContext:
-    """Return the TLS context of a client that trusts the authority. With `certificate`, the client shows its own."""
+    """Return the TLS context of a client that trusts the CA. With `certificate`, the client shows its own."""
     context = patch_socket_leak(ssl.create_default_context(cafile=str(tls.authority)))
     if certificate:
         context.load_cert_chain(tls.certificate, tls.key)

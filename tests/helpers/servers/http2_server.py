@@ -1,4 +1,4 @@
-"""A server that answers requests of gRPC with frames that a test has chosen."""
+"""A server that responds to gRPC requests with frames that a test has chosen."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ def frame(kind: int, flags: int, stream: int, content: bytes = b"") -> bytes:
 
 
 def message(stream: int, content: bytes = b"") -> bytes:
-    """Return the frames of one message of an answer."""
+    """Return the frames of one message of a response."""
     begin = frame(HEADERS, END_HEADERS, stream, encode_headers([(":status", "200")]))
     return begin + frame(DATA, 0, stream, b"\0" + len(content).to_bytes(4) + content)
 
 
 def result(stream: int) -> bytes:
-    """Return the frame that ends the answer to a successful request."""
+    """Return the frame that ends the response to a successful request."""
     return frame(HEADERS, END_HEADERS | END_STREAM, stream, encode_headers([("grpc-status", "0")]))
 
 
@@ -43,7 +43,7 @@ def refusal(stream: int, code: int, text: str) -> bytes:
 async def http2_server(answer: Callable[[int], bytes]) -> AsyncGenerator[str]:
     """Listen on loopback, and yield the URL.
 
-    `answer` gets the number of a request's stream, and returns the frames of the answer. The server closes the
+    `answer` gets the number of a request's stream, and returns the frames of the response. The server closes the
     connection if there are none.
     """
 

@@ -20,7 +20,7 @@ INSTALLER: Final = Path(__file__).parents[3] / "packaging/postgresql.py"
 
 @cache
 def programs_of(version: str) -> Path:
-    """Return the folder with the programs of a major version. Install them if this machine lacks them."""
+    """Return the directory with the programs of a major version. Install them if this machine lacks them."""
     try:
         return find_bindir(DEFAULTS, version)
     except BinariesNotFound:

@@ -79,7 +79,7 @@ class Request(BaseHTTPRequestHandler):
 def running_controller(
     directory: Path, listener: socket.socket, switch_off: Callable[[], object] = lambda: None
 ) -> Iterator[Controller]:
-    """Answer on `listener` until the end of the block, and close it then."""
+    """Serve on `listener` until the end of the block, and close it then."""
     with Controller(directory, listener, switch_off) as server:
         thread = threading.Thread(target=server.serve_forever, args=(0.01,))
         thread.start()

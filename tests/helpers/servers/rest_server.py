@@ -1,4 +1,4 @@
-"""A node with a REST server, for tests of the API over real sockets and real TLS. Everything behind it is a twin."""
+"""A node with a REST server, for tests of the API over real sockets and real TLS. Everything behind it is a fake."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """An S3 server on loopback, as a program. Three ports serve the same bucket, but check different conditions.
 
-`object_servers` runs it. moto answers as S3 does. Its conditional writes first read and then write, so the server
-answers only one request at a time.
+`object_servers` runs it. moto responds as S3 does. Its conditional writes first read and then write, so the server
+handles only one request at a time.
 """
 
 from __future__ import annotations

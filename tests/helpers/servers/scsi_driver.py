@@ -1,6 +1,6 @@
-"""Lets loop devices answer SCSI commands, because the kernels of test machines have no iSCSI initiator.
+"""Lets loop devices handle SCSI commands, because the kernels of test machines have no iSCSI initiator.
 
-Python programs with the folder of the driver in their PYTHONPATH send the call SG_IO to a socket instead of the kernel.
+Python programs with the driver's directory in their PYTHONPATH send the call SG_IO to a socket instead of the kernel.
 The driver passes each command on to a real SCSI target, with one session for each loop device. So the reservations are
 real, but they do not refuse the writes to a loop device.
 """
@@ -43,7 +43,7 @@ fcntl.ioctl = ioctl
 
 @contextmanager
 def scsi_driver(directory: Path) -> Iterator[Session]:
-    """Run the driver in a new folder until the end of the block. Return the session of one more machine."""
+    """Run the driver in a new directory until the end of the block. Return the session of one more machine."""
     directory.mkdir()
     (directory / "sitecustomize.py").write_text(_HOOK)
     sessions: dict[int, Session] = {}

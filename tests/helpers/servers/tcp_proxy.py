@@ -1,7 +1,7 @@
 """A small TCP proxy between a client and a server that can delay, drop and cut connections.
 
 Each direction has a gate that can delay its bytes. A delayed request remains if its client disconnects. After its
-release it reaches the server, and the connection to the server stays open until the answer. So a request can be
+release it reaches the server, and the connection to the server stays open until the response. So a request can be
 executed after its caller gave up, as in a real network.
 """
 
@@ -20,9 +20,9 @@ class TcpProxy:
         self.request_held = asyncio.Event()
         """Set while a request waits at the gate."""
         self.answer_held = asyncio.Event()
-        """Set while an answer waits at the gate."""
+        """Set while a response waits at the gate."""
         self.answered = asyncio.Event()
-        """Set when the server has answered a request, even if the answer was dropped."""
+        """Set when the server has responded to a request, even if the response was dropped."""
         self._target_port = target_port
         self._requests_pass = asyncio.Event()
         self._answers_pass = asyncio.Event()
@@ -64,7 +64,7 @@ class TcpProxy:
         self.hold_requests()
 
     def drop_answer_to(self, start: bytes) -> None:
-        """Close the client's connection instead of answering the next request that begins with `start`."""
+        """Close the client's connection instead of responding to the next request that begins with `start`."""
         self._dropped_start = start
 
     def release_requests(self) -> None:
@@ -78,15 +78,15 @@ class TcpProxy:
         self._answers_pass.clear()
 
     def release_answers(self) -> None:
-        """Let delayed answers reach their clients."""
+        """Let delayed responses reach their clients."""
         self._answers_pass.set()
 
     def drop_next_answer(self) -> None:
-        """Close the client's connection instead of sending the next answer."""
+        """Close the client's connection instead of sending the next response."""
         self._drop_answers = True
 
     def silence(self) -> None:
-        """Let the open connections carry no more answers, as if the server's machine had lost its power.
+        """Let the open connections carry no more responses, as if the server's machine had lost its power.
 
         New connections work.
         """
@@ -170,7 +170,7 @@ class TcpProxy:
 
 
 def is_about_connection(data: bytes) -> bool:
-    """Return True if a server of HTTP/2 says something about the connection, and does not answer a request.
+    """Return True if an HTTP/2 server says something about the connection, and does not respond to a request.
 
     A server can send such frames at any moment (RFC 9113): settings (4), a ping (6) or a larger window (8).
     """

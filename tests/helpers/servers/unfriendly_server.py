@@ -1,4 +1,4 @@
-"""A server that answers every connection with bytes that a test chooses, also slowly or without end."""
+"""A server that responds to every connection with bytes that a test chooses, also slowly or without end."""
 
 from __future__ import annotations
 
@@ -29,7 +29,8 @@ def flooding(start: bytes, part: bytes = b"x" * 65_536) -> Iterator[bytes]:
 class UnfriendlyServer:
     """Sends `answer()` to each client, one after the other.
 
-    A server that `speaks_first` waits for no request. A server that `hangs_up` ends the connection after its answer.
+    A server that `speaks_first` waits for no request. A server that `hangs_up` closes the connection after its
+    response.
     """
 
     def __init__(

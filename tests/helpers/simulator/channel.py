@@ -1,4 +1,4 @@
-"""Simulate the connection between the sentinel and the service of a node."""
+"""Simulate the connection between the sentinel and the daemon of a node."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ ToSentinel = Order | Renewal | SuspendLimits | None
 
 
 class Channel:
-    """Simulates the connection between the sentinel and the service of one node, with delays and breaks (design §2).
+    """Simulates the connection between the sentinel and the daemon of one node, with delays and breaks (design §2).
 
     The simulated connection works like `node.sentinel.daemon_connection` and `node.daemon.sentinel_connection`. Only
-    the first report of a connection contains the order that a former service left. A service ends if its connection to
-    the sentinel breaks. The sentinel still reads what a service wrote before it ended.
+    the first report of a connection contains the order that a previous daemon left. A daemon exits if its connection to
+    the sentinel breaks. The sentinel still reads what a daemon wrote before it exited.
     """
 
     def __init__(
@@ -38,16 +38,16 @@ class Channel:
         self._down: Pipe[ToSentinel] = Pipe(machine, delay_s, "sentinel", on_message)
 
     def connect(self) -> None:
-        """Connect the sentinel with a new service, and send the new service a first report."""
+        """Connect the sentinel with a new daemon, and send the new daemon a first report."""
         self._up.clear()
         self._down.clear()
         self.connected = True
         self._on_connect()
 
     def service_ended(self) -> None:
-        """Close the service's end of the connection.
+        """Close the daemon's end of the connection.
 
-        Reports to the service are lost, but the sentinel still reads what the service wrote.
+        Reports to the daemon are lost, but the sentinel still reads what the daemon wrote.
         """
         self._up.clear()
         self.connected = False
@@ -60,16 +60,16 @@ class Channel:
         self.connected = False
 
     def stall(self, until: float) -> None:
-        """Delay all messages between sentinel and service until `until`. No message is lost."""
+        """Delay all messages between sentinel and daemon until `until`. No message is lost."""
         self._troubles.interrupt(self._machine.number, until - self._machine.timeline.now)
         self._up.stalled_until = self._down.stalled_until = until
 
     # ---------------------------------------------------------------- messages
 
     def report(self, report: Report) -> None:
-        """Send a report to the service.
+        """Send a report to the daemon.
 
-        If the service is reading, a newer report replaces a report that is still on its way.
+        If the daemon is reading, a newer report replaces a report that is still on its way.
         """
         if not self.connected:
             return
@@ -81,10 +81,10 @@ class Channel:
 
     @property
     def has_newer_report(self) -> bool:
-        """True if the service reads a further report together with the present one."""
+        """True if the daemon reads a further report together with the current one."""
         return self._up.has_arrived
 
     def send(self, message: ToSentinel) -> None:
-        """Send an order, a renewal or only a sign of progress (None) from the service to the sentinel."""
+        """Send an order, a renewal or only a sign of progress (None) from the daemon to the sentinel."""
         if self.connected and not (message is None and self._down.waits):
             self._down.send(message)

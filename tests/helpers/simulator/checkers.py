@@ -33,7 +33,7 @@ class Checker(MutableState):
     rivals: frozenset[str] = frozenset()
     """Groups of which no two may run on the same node."""
     max_copies: int = 1
-    """The largest number of copies that a group ever has."""
+    """The maximum number of instances that a group ever has."""
     needless: list[str] = []
     """Descriptions of the outages that had no reason (promise 3)."""
 
@@ -67,7 +67,7 @@ class Checker(MutableState):
             nodes.pop(node, None)
 
     def led_by(self, newest: int, acknowledged: int, voters: list[int], now: float) -> None:
-        """Check that a new leader of the database, whose log ends at `newest`, has every acknowledged write."""
+        """Check that a new etcd leader, whose log ends at `newest`, has every acknowledged write."""
         if newest < acknowledged:
             lost = acknowledged - newest
             raise Violation(

@@ -1,6 +1,6 @@
 """Put a simulated cluster together from its parts, and check what happens in it.
 
-No part knows the cluster: each gets what it needs by name. Only faults and stories, which act from outside, get all.
+No part knows the cluster: each gets what it needs by name. Only faults and scenarios, which act from outside, get all.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from simulator.timeline import Timeline
 
 
 class SimCluster:
-    """Simulates one cluster with its networks and its database."""
+    """Simulates one cluster with its networks and its store."""
 
     def __init__(self, options: Options) -> None:
         self.options = options
@@ -141,7 +141,7 @@ class SimCluster:
         return next((n for n, node in self.nodes.items() if node.storage_process.member_runs), 0)
 
     def _prepare(self) -> None:
-        """Write the nodes and groups into the database, as an administrator would, and plan the first events."""
+        """Write the nodes and groups into the store, as an administrator would, and plan the first events."""
         writes: list[Write] = []
         if self.options.storage:
             quorum = QuorumSpec(
@@ -197,7 +197,7 @@ class SimCluster:
                 self.at(start, node.power_on)
 
     def _group_with_copies(self) -> list[Put]:
-        """Return the records of group g9, and plan the changes of its number of copies."""
+        """Return the records of group g9, and plan the changes of its number of instances."""
 
         def spec(copies: int) -> Put:
             proof, timeout_s = self.options.required_proof, self.suspend_timeout_s("g9")
@@ -231,7 +231,7 @@ class SimCluster:
             self.checker.needless.append(f"{text} (no fault affected the node)")
 
     def _killed(self, node: SimNode, group: str) -> None:
-        """Check that a short silence of all networks kills no group that allows a suspension (promise 3)."""
+        """Check that a short outage of all networks kills no group that allows a suspension (promise 3)."""
         allows = self.options.can_suspend and self.options.required_proof == "lease"
         if allows and self.troubles.must_go_on(self.suspend_timeout_s(group)):
             self.checker.needless.append(f"node {node.number} killed group {group} at {self.now:.3f} s after a silence")
@@ -241,7 +241,7 @@ class SimCluster:
         key = keys.ASSIGNMENT + group
         found, changes = self.engine.read(keys=[key]).items, self.options.copies[1:]
         if "@" in group and (not found or any(copies == 1 and at_s <= self.now for at_s, copies in changes)):
-            return  # a node stops its copy as soon as it sees that the group has no copies any more
+            return  # a node stops its instance as soon as it sees that the group is not cloned any more
         (item,) = found
         now = decode(item.value, Assignment, key)
         loop = node.sentinel.loop
@@ -282,14 +282,14 @@ class SimCluster:
     # ---------------------------------------------------------------- the members' disks
 
     def replicate(self) -> None:
-        """Write all committed changes to the disks of the members that the leader of the database reaches."""
+        """Write all committed changes to the disks of the members that the etcd leader reaches."""
         leader = self.media.leader
         for n, node in self.nodes.items():
             if not leader or (self.media.runs_own_member(n, self.now) and self.media.connected(leader, n)):
                 node.disk.last_entry = self.engine.revision
 
     def _elected(self, reached: list[int]) -> None:
-        """Check that a new leader of the database has every acknowledged write.
+        """Check that a new etcd leader has every acknowledged write.
 
         The new leader has the newest log of its voters.
         """

@@ -1,7 +1,7 @@
-"""Simulate the networks between nodes and the access to the database: who reaches whom, and when the database answers.
+"""Simulate the networks between nodes and the access to the store: who reaches whom, and when the store responds.
 
-The database is one linearizable engine (`fakes.store_engine`). This module simulates only the access to the database.
-The leader of the database must be connected in both directions with a majority of the voters, and an election takes
+The store is one linearizable engine (`fakes.store_engine`). This module simulates only the access to the store.
+The etcd leader must be connected in both directions with a majority of the voters, and an election takes
 some time.
 """
 
@@ -37,7 +37,7 @@ class Media:
 
         `quorum_at` returns the node on which the quorum resource's member runs, or 0 if it does not run. If `quorum_at`
         is None, the cluster has no quorum resource. `route` returns the network over which a node connects to the
-        database on another node, or an empty text for any network that works. `member_runs` returns True if a node's
+        store on another node, or an empty string for any network that works. `member_runs` returns True if a node's
         member has started. `elected` is called with the nodes whose members chose a leader. If `witness` is True, one
         more voter runs on a separate machine, which reaches every node that is not in `witness_cut`.
         """
@@ -48,7 +48,7 @@ class Media:
         self.heartbeats_blocked: set[tuple[int, int]] = set()
         """Pairs of sender and receiver whose heartbeats a firewall drops.
 
-        The nodes' connections to the database still work.
+        The nodes' connections to the store still work.
         """
         self.small_ports: set[tuple[int, str]] = set()
         """Pairs of node and network whose switch port drops large packets."""
@@ -80,7 +80,7 @@ class Media:
         self._cuts.add((sender, receiver, network))
 
     def heal(self) -> None:
-        """Restore every path between nodes, and the nodes' access to the database."""
+        """Restore every path between nodes, and the nodes' access to the store."""
         self._cuts.clear()
         self.unplugged.clear()
         self.lag.clear()
@@ -125,25 +125,25 @@ class Media:
             (one, other, network) not in self._cuts and (other, one, network) not in self._cuts for network in networks
         )
 
-    # ---------------------------------------------------------------- database
+    # ---------------------------------------------------------------- store
 
     def stall(self, until: float) -> None:
-        """Let the database answer no node before the time `until`."""
+        """Let the store respond to no node before the time `until`."""
         self._stalled_until = max(self._stalled_until, until)
 
     def keep_out(self, node: int, until: float) -> None:
-        """Block the requests of `node` to the database until `until`.
+        """Block the requests of `node` to the store until `until`.
 
         The node's heartbeats and its own member still work.
         """
         self._kept_out_until[node] = max(self._kept_out_until.get(node, 0.0), until)
 
     def stop_member(self, node: int, until: float) -> None:
-        """Stop the database member of `node` until `until`. The node's service uses the members of other nodes."""
+        """Stop the etcd member of `node` until `until`. The node's daemon uses the members of other nodes."""
         self._member_stopped_until[node] = max(self._member_stopped_until.get(node, 0.0), until)
 
     def _runs(self, node: int, now: float) -> bool:
-        """Return True if a database member runs on the node: its own member, or that of the quorum resource."""
+        """Return True if an etcd member runs on the node: its own member, or that of the quorum resource."""
         return self._members_at(node, now) > 0
 
     def _members_at(self, node: int, now: float) -> int:
@@ -158,7 +158,7 @@ class Media:
         return node in self.alive and not stopped and self._member_runs(node)
 
     def force_election(self, now: float) -> None:
-        """Let the leader of the database step down."""
+        """Let the etcd leader step down."""
         self._lose(now)
 
     def _majority(self, node: int, now: float) -> bool:
@@ -180,7 +180,7 @@ class Media:
             self._election_due += self._chance.uniform(1.0, 2.0) * election
 
     def settle(self, now: float) -> None:
-        """Update the leader of the database after a change of nodes or connections."""
+        """Update the etcd leader after a change of nodes or connections."""
         if self.leader and not (self._runs(self.leader, now) and self._majority(self.leader, now)):
             self._lose(now)
         if not self.leader and now >= self._election_due:
@@ -198,12 +198,12 @@ class Media:
         return bool(at and self.connected(node, at)) or (self._witness and self._reaches_witness(node))
 
     def knows_no_leader(self, now: float) -> bool:
-        """Return True if the members of the database have noticed that they have no leader."""
+        """Return True if the etcd members have noticed that they have no leader."""
         lost = self.leader_lost_at
         return self.leader == 0 and lost is not None and now - lost >= self._timings.store_election_s
 
     def reaches_store(self, node: int, now: float) -> bool:
-        """Return True if the database would execute a request of `node` now."""
+        """Return True if the store would execute a request of `node` now."""
         self.settle(now)
         if now < self._stalled_until or not self.leader or node not in self.alive:
             return False

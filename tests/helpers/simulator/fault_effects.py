@@ -1,6 +1,6 @@
 """Record which faults affect each node, to judge whether the node had a reason to end its resources (promise 3).
 
-In every simulated cluster, a node that reached the database for a whole lease must not lose its lease. Such a node can
+In every simulated cluster, a node that reached the store for a whole lease must not lose its lease. Such a node can
 always renew its lease by reading (rule 3). In a calm cluster, with one fault at a time, a node that no fault affects
 must not end any resource.
 """
@@ -20,7 +20,7 @@ RESTART_ROOM_S = 6.0
 A slow connection can delay their stop.
 """
 ROOM_S = 0.1
-"""Seconds in addition to the lease, in which a node reads the database and reports the answer to its sentinel."""
+"""Seconds in addition to the lease, in which a node reads the store and reports the result to its sentinel."""
 
 
 class Troubles:
@@ -44,7 +44,7 @@ class Troubles:
             self._affected_until[n] = max(self._affected_until[n], until)
 
     def interrupt(self, node: int, for_s: float = 0.0) -> None:
-        """Record that the node cannot reach the database, or that its sentinel does not get the answers."""
+        """Record that the node cannot reach the store, or that its sentinel does not get the responses."""
         self._interrupted_until[node] = max(self._interrupted_until[node], self._timeline.now + for_s)
 
     def cut(self, nodes: Iterable[int]) -> None:
@@ -53,7 +53,7 @@ class Troubles:
             self._cut_until[n] = self._timeline.now + RECOVERY_FACTOR * self._timings.takeover_bound_s
 
     def silence(self, for_s: float | None) -> None:
-        """Record that a silence of all networks is the only fault now. None means that another fault has come."""
+        """Record that an outage of all networks is the only fault now. None means that another fault has come."""
         self._silence_s = for_s
 
     def failed(self, group: str, node: int) -> None:
@@ -67,7 +67,7 @@ class Troubles:
         return self._timeline.now < self._affected_until[node]
 
     def must_go_on(self, suspend_timeout_s: float) -> bool:
-        """Return True if the only fault is a silence of all networks, which a group with this limit must survive."""
+        """Return True if the only fault is an outage of all networks, which a group with this limit must survive."""
         return self._silence_s is not None and self._silence_s + self._timings.takeover_bound_s < suspend_timeout_s
 
     def had_failed(self, group: str, node: int) -> bool:

@@ -155,7 +155,7 @@ def _change_lease(cluster: SimCluster, profile: ProfileName, lease_ms: int) -> N
 
 
 def _block_heartbeats(cluster: SimCluster, fault: Fault) -> None:
-    """Drop the heartbeats of some nodes in both directions, as a firewall does. The nodes still reach the database."""
+    """Drop the heartbeats of some nodes in both directions, as a firewall does. The nodes still reach the store."""
     everyone = set(cluster.nodes)
     blocked = {pair for n in fault.nodes for other in everyone - {n} for pair in ((n, other), (other, n))}
     cluster.media.heartbeats_blocked |= blocked
@@ -233,7 +233,7 @@ def _first_suspected_s(cluster: SimCluster, node: int) -> float:
 def _touched_with_storage(cluster: SimCluster, lost: set[int]) -> set[int]:
     """Return the nodes that may lose their resources if the nodes in `lost` fail and there is a quorum storage.
 
-    If the node that controls the quorum storage is lost, the other nodes may be without the database for longer than a
+    If the node that controls the quorum storage is lost, the other nodes may be without the store for longer than a
     lease.
     """
     everyone = set(cluster.nodes)

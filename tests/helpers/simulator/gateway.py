@@ -1,4 +1,4 @@
-"""A gateway that every simulated node checks, with the real judge. It answers only the nodes that a test allows."""
+"""A gateway that every simulated node checks, with the real judge. It responds only to nodes that a test allows."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class Gateway:
         self._world.at(at_s, lambda: self.lost.discard(node))
 
     def assignments(self) -> dict[str, Assignment]:
-        """Return what the database says, without asking a node."""
+        """Return the assignments in the store, without querying a node."""
         found = (decode(item.value, Assignment) for item in self._world.engine.read(prefixes=[keys.ASSIGNMENT]).items)
         return {one.group: one for one in found}
 

@@ -1,14 +1,14 @@
 """Simulate two voters and a light witness, with logs, votes and configurations as in raft (the protocol of etcd).
 
 The simulation has a small raft of two members with temporary members, and a light witness. A node changes
-the witness's record with a *swap*, whose execution can be late and whose answer can be lost.
+the witness's record with a *swap*, whose execution can be late and whose response can be lost.
 `core.quorum.light_witness` decides when a node may go on alone. The simulation checks two rules: every acknowledged
 entry is in the log of each later leader, and two nodes never lead the same term.
 
 The same seed always gives the same run. The simulation picks one possible event at a time, in any order. A leader can
 send only a part of its log, and members can apply entries late. Nodes die and return, and networks are cut and
 restored. A swap can execute after its sender gave up. The simulation has no clock, so every waiting time of the real
-nodes may be over at once.
+nodes may be over immediately.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ class Entry(LocalValue):
 
 
 class Member(MutableState):
-    """Simulates one node with its member of the database."""
+    """Simulates one node with its etcd member."""
 
     number: int
     up: bool = True
@@ -191,7 +191,7 @@ class TwoAndWitness:
         older = [record for record in self.history if record.generation < known]
         if older:
             self.record = self.chance.choice(older)
-            self.late.clear()  # late swaps expect the version of the former record, so they fail
+            self.late.clear()  # late swaps expect the version of the previous record, so they fail
             self.counts["rolled back"] += 1
 
     def _vanish(self) -> None:
@@ -207,7 +207,7 @@ class TwoAndWitness:
     # ---------------------------------------------------------------- for tests that choose the events
 
     def execute_late(self) -> None:
-        """Execute one of the swaps whose sender has given up waiting for an answer."""
+        """Execute one of the swaps whose sender has given up waiting for a response."""
         expected, wanted = self.late.pop(self.chance.randrange(len(self.late)))
         if self.record == expected:
             self.record = wanted
@@ -219,7 +219,7 @@ class TwoAndWitness:
             self._act(what, one)
 
     def write(self, one: Member) -> None:
-        """Write an entry to the database through the member `one`, as a client does."""
+        """Write an entry to the store through the member `one`, as a client does."""
         self._propose(one, Entry(one.term, self._id()))
 
     def _id(self) -> int:
@@ -235,7 +235,7 @@ class TwoAndWitness:
     # ---------------------------------------------------------------- a small raft
 
     def elect(self, one: Member) -> None:
-        """Let the member `one` try to become leader of the database."""
+        """Let the member `one` try to become the etcd leader."""
         if one.leads and self._has_majority(one):
             return
         other, votes = self._other(one), one.votes()

@@ -10,9 +10,9 @@ from simulator.fault_effects import Troubles
 from simulator.timeline import Timeline
 
 ProcessName = Literal["sentinel", "service", "host", "kernel"]
-"""The processes of a simulated node that can stand still.
+"""The processes of a simulated node that can stall.
 
-The kernel stands still only together with the whole machine.
+The kernel stalls only together with the whole machine.
 """
 
 
@@ -100,7 +100,7 @@ class Machine:
 
 
 class Watchdog:
-    """Simulates the watchdog of a machine. Its time-out also runs while the machine stands still."""
+    """Simulates the watchdog of a machine. Its timeout also runs while the machine stalls."""
 
     def __init__(self, machine: Machine, timeout_s: float, reset: Callable[[], None]) -> None:
         self._machine = machine

@@ -1,6 +1,6 @@
-"""Simulate a node's member of the database: how far the log on its disk goes, and whether the member may vote.
+"""Simulate a node's etcd member: how far the log on its disk goes, and whether the member may vote.
 
-The database itself is one engine (`simulator.store`). This module simulates that every acknowledged write is on a
+The store itself is one engine (`simulator.store`). This module simulates that every acknowledged write is on a
 majority of disks, and that a disk can be replaced by an older copy. The simulated member follows the same rules as
 `node.etcd.rollback_guard`.
 """
@@ -24,11 +24,11 @@ from simulator.connections import Media
 from simulator.machine import Machine
 
 REBUILT_S = 1.0
-"""The time in seconds until a rebuilt database member votes again."""
+"""The time in seconds until a rebuilt etcd member votes again."""
 
 
 class MemberDisk:
-    """Simulates the database member of one node, with its disk."""
+    """Simulates the etcd member of one node, with its disk."""
 
     def __init__(
         self,
@@ -61,7 +61,7 @@ class MemberDisk:
         return dict(self._seen)
 
     def stop(self) -> None:
-        """End the database member, because the sentinel of its node has ended."""
+        """Stop the etcd member, because the sentinel of its node has exited."""
         self.runs, self._asked_at, self._rebuilt_at = False, None, None
 
     def put_back(self, part: float) -> None:
@@ -69,7 +69,7 @@ class MemberDisk:
         self.last_entry = int(self.last_entry * part)
 
     def look(self, report: Report) -> None:
-        """Decide from the last report of the sentinel whether the member runs, as the service of a real node does."""
+        """Decide from the last report of the sentinel whether the member runs, as the daemon of a real node does."""
         machine, now = self._machine, self._machine.clock()
         own = RaftLogPosition(f"{machine.number}.{self._made}", self.last_entry)
         for one in report.heard:

@@ -15,6 +15,7 @@ from fakes.store_engine import MemoryEngine
 from simulator.channel import Channel
 from simulator.checkers import Checker
 from simulator.connections import Media
+from simulator.daemon_process import SimService
 from simulator.fault_effects import Troubles
 from simulator.machine import Machine, Watchdog
 from simulator.member_disk import MemberDisk
@@ -22,7 +23,6 @@ from simulator.network import SimNetwork
 from simulator.options import Chaos, Options
 from simulator.resource_host import RUNNING, SimHost
 from simulator.sentinel_process import SimSentinel
-from simulator.service_process import SimService
 from simulator.storage_process import SimStorageProcess
 from simulator.store import SimStore
 from simulator.timeline import Timeline
@@ -125,7 +125,7 @@ class SimNode(Machine):
     def power_on(self) -> None:
         """Boot the machine, if it is off.
 
-        After a boot no former process runs, and the sentinel does not confirm the end of a former incarnation.
+        After a boot no earlier process runs, and the sentinel does not confirm the end of a previous incarnation.
         """
         if self.powered:
             return
@@ -142,7 +142,7 @@ class SimNode(Machine):
         self.storage_process.start()
 
     def power_off(self) -> None:
-        """Switch the machine off, if it is on. All its processes stop at once."""
+        """Power the machine off, if it is on. All its processes stop immediately."""
         if not self.powered:
             return
         self.timeline.trace(self.number, "loses power")
@@ -168,9 +168,9 @@ class SimNode(Machine):
     # ---------------------------------------------------------------- stopped processes
 
     def freeze(self, for_s: float) -> None:
-        """Let the whole machine stand still for some time.
+        """Let the whole machine stall for some time.
 
-        No process of the node can act, and its addresses do not answer.
+        No process of the node can act, and its addresses do not respond.
         """
         if not self.powered:
             return
@@ -201,7 +201,7 @@ class SimNode(Machine):
 
     @property
     def suspended(self) -> bool:
-        """True if the node is suspended, so that its clock stands still."""
+        """True if the node is suspended, so that its clock is stopped."""
         return self._clock_stopped_at is not None
 
     def _thaw(self, generation: int) -> None:

@@ -70,7 +70,7 @@ class Fault(LocalValue):
     duration_s: float = 0.0
     network: str = ""
     apart_s: float = 0.0
-    """For a silence: the time between the return of the first node in `nodes` and that of the last one."""
+    """For a network outage: the time between the return of the first node in `nodes` and that of the last."""
     lease: tuple[ProfileName, int] = ("default", 0)
     """For a change of the lease: the profile whose ending time is used, and `lease_ms`."""
 
@@ -104,10 +104,10 @@ class Options(LocalValue):
     seed: int
     nodes: int = 3
     voters: int = MAX_VOTERS
-    """The nodes with higher numbers have no member of the database."""
+    """The nodes with higher numbers have no etcd member."""
     groups: int = 3
     copies: tuple[tuple[float, int], ...] = ()
-    """From which time one more group, g9, has how many copies. Empty: there is no such group."""
+    """From which time one more group, g9, has how many instances. Empty: there is no such group."""
     timings: Timings = DEFAULT_TIMINGS
     sites: tuple[int, ...] = ()
     """The site of each node; empty if all nodes are at one site."""
@@ -199,7 +199,7 @@ class Options(LocalValue):
 def recovery_bound_s(timings: Timings) -> float:
     """Suspicion time + 2 x takeover bound: the time from the loss of all nodes to a settled membership.
 
-    The time for booting, for database writes and for the start of the groups must be added.
+    The time for booting, for store writes and for the start of the groups must be added.
 
     The node that forms the cluster waits for the recorded coordinator first. As the new coordinator, the node then
     waits for the other nodes that were recorded as up and have not come back in that incarnation.

@@ -69,7 +69,7 @@ RESTART_ORDERS = {"all leave": 2.5, "last dies": 1.5, "rest dies": 7.0, "anyhow"
 
 
 def _duration(chance: random.Random, timings: Timings) -> float:
-    """Draw a duration in seconds: short, long, or close to one of the time limits on which the proofs depend."""
+    """Draw a duration in seconds: short, long, or close to one of the timeouts on which the proofs depend."""
     edges = (
         timings.heartbeat_s,
         timings.ending_s,
@@ -94,7 +94,7 @@ def _older_disk(everyone: list[int]) -> list[int]:
 
 
 def store_faults(chance: random.Random, quiet: float) -> list[Fault]:
-    """Draw faults that only stall the database or make it elect a new leader, after the cluster has started."""
+    """Draw faults that only stall the store or make it elect a new leader, after the cluster has started."""
     at, faults = 6.0, []
     while at < quiet:
         kind: FaultKind = chance.choice(("stall_store", "elect"))
@@ -107,7 +107,7 @@ def store_faults(chance: random.Random, quiet: float) -> list[Fault]:
 def one_at_a_time(chance: random.Random, count: int, timings: Timings) -> tuple[list[Fault], float]:
     """Draw one fault at a time, so that each fault is repaired before the next one.
 
-    A loss of power may come together with an election in the database.
+    A loss of power may come together with an etcd leader election.
     """
     kinds = list(CALM_WEIGHTS)
     weights = list(CALM_WEIGHTS.values())
@@ -162,9 +162,9 @@ def emptied(chance: random.Random, count: int, quiet: float) -> list[Fault]:
 
 
 def hangs_and_pair_cuts(chance: random.Random, count: int, quiet: float, timings: Timings) -> list[Fault]:
-    """Draw services that hang, cuts between two nodes, and nodes that are cut off for a moment.
+    """Draw daemons that hang, partitions between two nodes, and nodes that are cut off for a moment.
 
-    Services may also receive nothing from their sentinels while another node leaves.
+    Daemons may also receive nothing from their sentinels while another node leaves.
     """
     everyone: tuple[int, ...] = tuple(range(1, count + 1))
     faults: list[Fault] = []
@@ -241,14 +241,14 @@ def any_faults(chance: random.Random, count: int, quiet: float, timings: Timings
 
 
 def silence(chance: random.Random, at: float, count: int, timings: Timings) -> Fault:
-    """Draw a silence of all networks. The links return one after the other, within the pause of rule 16."""
+    """Draw an outage of all networks. The links return one after the other, within the pause of rule 16."""
     length = chance.choice((_duration(chance, timings), chance.uniform(2.0, 8.0), chance.uniform(6.0, 10.0)))
     apart = chance.choice((0.0, 1.0, 1.0)) * max(0.0, length - 2 * timings.lease_s) / 2
     return Fault(at, "silence", tuple(chance.sample(range(1, count + 1), count)), length, apart_s=apart)
 
 
 def calm_silences(chance: random.Random, count: int, timings: Timings) -> tuple[list[Fault], float]:
-    """Draw silences of all networks, with time to recover between them."""
+    """Draw outages of all networks, with time to recover between them."""
     at, faults = 6.0, []
     for _ in range(2):
         faults.append(silence(chance, at, count, timings))
@@ -257,7 +257,7 @@ def calm_silences(chance: random.Random, count: int, timings: Timings) -> tuple[
 
 
 def silences_and_cuts(chance: random.Random, count: int, quiet: float, timings: Timings) -> list[Fault]:
-    """Draw silences of all networks, and nodes that are cut off until about the time when they are declared down."""
+    """Draw outages of all networks, and nodes that are cut off until about the time when they are declared down."""
     at, faults = chance.uniform(4.0, 6.0), []
     while at < quiet:
         made = silence(chance, at, count, timings)

@@ -51,7 +51,7 @@ REPLACEMENT_FRACTION = 0.25
 """The longest time in which a sentinel does not run while its program is replaced, as a part of the lease time."""
 
 SILENCES, LEASE_CHANGES, WITHOUT_FREEZER = 0.45, 0.25, 0.15
-"""The shares of clusters with silences of all networks, with changes of the lease, and that cannot freeze processes."""
+"""The shares of clusters with outages of all networks, with changes of the lease, and that cannot freeze processes."""
 
 SEVERAL_SITES = 0.35
 """The share of clusters with two or three sites. Heartbeats between sites have their own timings."""
@@ -201,7 +201,7 @@ def draw_with_upgrades(seed: int) -> Options:
         ends = tuple(fault for fault in options.faults if fault.at_s >= options.quiet_after_s)
         return replace(options, nothing_ends=True, chaos=Chaos(), faults=(*upgrades, *ends))
     if options.nothing_ends:
-        # Faults come one at a time. While a node has no service, only the coordinator can renew its lease.
+        # Faults come one at a time. While a node has no daemon, only the coordinator can renew its lease.
         room_s = 2 * options.service_start_s + recovery_bound_s(options.timings)
         upgrades = [
             one
@@ -212,7 +212,7 @@ def draw_with_upgrades(seed: int) -> Options:
 
 
 def draw_with_silences(seed: int, *, broken_rule: BrokenRule | None = None) -> Options:
-    """Draw a cluster of three nodes whose only faults are silences, of all nodes or of one. Its lease may change."""
+    """Draw a three-node cluster whose only faults are network outages, of all nodes or of one. Its lease may change."""
     chance = random.Random(f"silences {seed}")
     options = replace(draw(seed, broken_rule=broken_rule, nodes=3), groups=3, can_suspend=True, required_proof="lease")
     timings, calm, changes = options.timings, seed % 3 == 0, seed % 3 == 1

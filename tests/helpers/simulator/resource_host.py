@@ -1,6 +1,6 @@
 """Simulate the resource hosts of a node, which start and stop resources and report their states.
 
-The simulated host works like `resource_host/` and `node.daemon.host_connection`. A new connection between service and
+The simulated host works like `resource_host/` and `node.daemon.host_connection`. A new connection between daemon and
 host begins with the list of all resources. Commands and reports that are on their way are lost if the connection
 breaks. A host that died is started again after all its resources have ended.
 """
@@ -19,7 +19,8 @@ from simulator.machine import Machine, ProcessName
 from simulator.options import Options
 
 RECONNECT_S = 0.02
-"""How long the service waits before it connects to its host again, as in `node.daemon.host_connection.RECONNECT_INTERVAL_S`."""
+"""How long the service waits before it connects to its host again, as in
+`node.daemon.host_connection.RECONNECT_INTERVAL_S`."""
 RESTART_S = 0.25
 """The time that a new resource host needs to start, in seconds."""
 
@@ -52,7 +53,8 @@ class SimHost:
         self.states: dict[tuple[str, str], ResourceState] = {}
         """The state of each resource, by group and resource."""
         self.stuck: dict[tuple[str, str], float] = {}
-        """The time until which a resource does not stop, even if its type tries to stop it. Stories set these times."""
+        """The time until which a resource does not stop, even if its type tries to stop it. Scenarios set these
+        times."""
         self.broken_groups: set[str] = set()
         """The groups that do not start on this machine, also after a reboot."""
         self.leftovers: set[str] = set()
@@ -66,7 +68,7 @@ class SimHost:
         self._checker = checker
         self._troubles = troubles
         self._asking_service = asking_service
-        """Returns the generation of the service if it is ready for a connection."""
+        """Returns the generation of the daemon if it is ready for a connection."""
         self._on_break = on_break
         self._on_stop = on_stop
         self._on_kill = on_kill
@@ -115,7 +117,7 @@ class SimHost:
             self._later(again, self.start, "kernel")
 
     def power_off(self) -> None:
-        """End the host and all its resources at once."""
+        """Kill the host and all its resources immediately."""
         self._alive, self.kept, self._after_thaw = False, None, []
         for group in self.leftovers:
             del self._checker.leftovers[group]
@@ -184,7 +186,7 @@ class SimHost:
     # ---------------------------------------------------------------- connection
 
     def connect(self) -> None:
-        """Connect the service to the host. Try again until they are connected or the service has ended."""
+        """Connect the daemon to the host. Retry until they are connected or the daemon has exited."""
         machine = self._machine
         service = self._asking_service()
         if service is None or self.connected:
@@ -201,9 +203,9 @@ class SimHost:
             self._reports.send({resource: (state, "listed") for (_, resource), state in self.states.items()})
 
     def break_connection(self, for_s: float) -> None:
-        """Break the connection between service and host.
+        """Break the connection between daemon and host.
 
-        Messages that are on their way are lost, and the service connects again when it can.
+        Messages that are in flight are lost, and the daemon connects again when it can.
         """
         self._broken_until = max(self._broken_until, self._timeline.now + for_s)
         self.lose_next_command = False
@@ -216,7 +218,7 @@ class SimHost:
             self._machine.after(RECONNECT_S, self.connect)
 
     def send(self, group: str, command: Command) -> None:
-        """Send a command from the service to the host. The command is lost if there is no connection."""
+        """Send a command from the daemon to the host. The command is lost if there is no connection."""
         if not self.connected:
             return
         self._commands.send((group, command))
@@ -304,7 +306,7 @@ class SimHost:
     # ---------------------------------------------------------------- failures and the end of the lease
 
     def serves(self, group: str) -> bool:
-        """Return True if a client would reach the group, or one of its copies, on this node."""
+        """Return True if a client would reach the group, or one of its instances, on this node."""
         states = [state for (own, _), state in self.states.items() if strip_instance_suffix(own) == group]
         return self.kept is None and states.count("online") == (1 if group == "g9" else 2)
 

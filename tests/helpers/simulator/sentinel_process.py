@@ -27,13 +27,13 @@ from quorate.wire.heartbeat import Frame
 from simulator.channel import Channel, ToSentinel
 from simulator.checkers import Checker
 from simulator.connections import Media
+from simulator.daemon_process import SimService
 from simulator.fault_effects import Troubles
 from simulator.machine import Machine, Watchdog
 from simulator.member_disk import MemberDisk
 from simulator.network import SimNetwork
 from simulator.options import Chaos, Options
 from simulator.resource_host import SimHost
-from simulator.service_process import SimService
 
 RESTART_S = 0.1
 PATHS_REPORTED_S = 1.0
@@ -101,7 +101,7 @@ class SimSentinel:
         machine = self._machine
         self.loop, self._thaw_is_due = self._new_loop(next(self._sessions), ended), False
         machine.lease_until = 0.0
-        self._watchdog.disarm()  # a former sentinel may have armed it, but no process of that time runs any more
+        self._watchdog.disarm()  # a previous sentinel may have armed it, but no process of that time runs any more
         self._host.thaw()
         self._host.start()
         self.step()
@@ -127,7 +127,7 @@ class SimSentinel:
         return loop
 
     def replace_program(self, for_s: float) -> None:
-        """Let the sentinel execute a new program, which continues after `for_s`, and then restart the service.
+        """Let the sentinel execute a new program, which continues after `for_s`, and then restart the daemon.
 
         Datagrams and messages that arrive meanwhile wait in the sockets. While resources are being ended, the sentinel
         keeps its program.
@@ -197,7 +197,7 @@ class SimSentinel:
             self.step()
 
     def obey(self, message: ToSentinel) -> None:
-        """Let the sentinel process a message of its service. The message None means that the service makes progress."""
+        """Let the sentinel process a message of its daemon. The message None means that the daemon makes progress."""
         if self.loop is None or not self._finish_thaw():
             return
         now = self._machine.clock()
@@ -214,13 +214,13 @@ class SimSentinel:
         self.step()
 
     def member_log(self, log: RaftLogPosition, *, in_use: bool, led: bool) -> None:
-        """Let the sentinel process the service's report about the log of the node's database member."""
+        """Let the sentinel process the daemon's report about the log of the node's etcd member."""
         if self.loop is not None and (log, in_use, led) != (self.loop.log, self.loop.log_in_use, self.loop.log_led):
             self.loop.set_member_log(log, self._machine.clock(), in_use=in_use, led=led)
             self.step()
 
     def report_now(self) -> None:
-        """Let the sentinel send the first report to a service that has connected."""
+        """Let the sentinel send the first report to a daemon that has connected."""
         if self.loop is not None:
             self.loop.report_now(self._machine.clock())
             self.step()
@@ -281,7 +281,7 @@ class SimSentinel:
             self._checker.acts_no_more(self._machine.number)
 
     def _look_at_paths(self, loop: SentinelLoop, now: float) -> None:
-        """Move the routes of database connections, and report the paths to the service, as `node.sentinel` does."""
+        """Move the routes of store connections, and report the paths to the daemon, as `node.sentinel` does."""
         if now < self._paths_looked_at + self._options.timings.heartbeat_s / 2:
             return  # the real sentinel checks the paths at every step, but here that would be a quarter of all work
         self._paths_looked_at = now

@@ -1,6 +1,6 @@
 """Simulate the process of a node that controls the quorum storage.
 
-The simulated process makes the same decisions as a real one, but uses the twin of the quorum storage. The simulated
+The simulated process makes the same decisions as a real one, but uses the fake of the quorum storage. The simulated
 process works like `node.quorum.storage_process` and `node.quorum.quorum_resource`. `media` counts the vote of the
 member that the process runs.
 """
@@ -26,9 +26,9 @@ from quorate.core.quorum.storage_claims import (
 )
 from quorate.ports.quorum_storage import ClaimRefused, RaftPosition, StorageClaim, StorageLost
 from simulator.connections import Media
+from simulator.daemon_process import SimService
 from simulator.machine import Machine
 from simulator.options import Options
-from simulator.service_process import SimService
 
 T = TypeVar("T")
 RESTART_S = 0.3
@@ -153,7 +153,7 @@ class SimStorageProcess:
     def _take_order(self, keeping: QuorumStorageController) -> None:
         machine, loop = self._machine, self._service.loop
         if loop is None:
-            return  # without a service, the last order stays in force
+            return  # without a daemon, the last order stays in force
         report = loop.sentinel_report
         if report is None or has_active_peer(report.heard):
             self._alone_since = machine.clock()
@@ -209,7 +209,7 @@ class SimStorageProcess:
 
 
 def _now(work: Coroutine[Any, Any, T]) -> T:
-    """Return the result of a coroutine of the storage's twin, which never waits."""
+    """Return the result of a coroutine of the fake storage, which never waits."""
     try:
         work.send(None)
     except StopIteration as end:

@@ -1,6 +1,6 @@
-"""Simulate the nodes' requests to the database, which can be answered late, never, or executed late (design §4 rule 8).
+"""Simulate the nodes' requests to the store, which can get a late response or none, or execute late (design §4 rule 8).
 
-The data of the database are in `fakes.store_engine`. `media` decides which nodes reach the database.
+The data of the store are in `fakes.store_engine`. `media` decides which nodes reach the store.
 """
 
 from __future__ import annotations
@@ -19,32 +19,32 @@ from quorate.model.resources.workload import GroupIntent
 from quorate.node.store_client import MAX_READ_ATTEMPTS, RESEND_AT_TIMEOUT_FRACTIONS
 from simulator.checkers import Checker
 from simulator.connections import Media
+from simulator.cpu import Cpu
 from simulator.fault_effects import Troubles
 from simulator.machine import Machine
 from simulator.options import Chaos, Options
-from simulator.processor import Cpu
 from simulator.timeline import Timeline
 
 REFUSAL_PAUSE_S = 0.02
-"""How long a node waits after the database refused a request, in seconds, as in `node.store_client.RETRY_PAUSE_S`."""
+"""How long a node waits after the store refused a request, in seconds, as in `node.store_client.RETRY_DELAY_S`."""
 
 MemberChange = tuple[MemberRecord | None, MemberRecord]
 """A member record before and after a transaction."""
 
 
 class Made(Protocol):
-    """A function that gets the result of a database request.
+    """A callback that gets the result of a store request.
 
-    If the result is None and `sure` is True, the database has certainly not executed the request.
+    If the result is None and `sure` is True, the store has certainly not executed the request.
     """
 
     def __call__(self, result: StoreSnapshot | CommitResult | None, *, sure: bool) -> None:
-        """Take the result of a database request; None if the request failed."""
+        """Take the result of a store request; None if the request failed."""
         ...
 
 
 class SimStore:
-    """Simulates how all nodes reach one database."""
+    """Simulates how all nodes reach one store."""
 
     def __init__(
         self,
@@ -60,18 +60,19 @@ class SimStore:
         on_commit: Callable[[Sequence[MemberChange]], None],
     ) -> None:
         self.answer_delay: dict[int, float] = {}
-        """For each node: the additional delay of the database's answers to it, in seconds. Stories set these delays."""
+        """For each node: the additional delay of the store's responses to it, in seconds. Scenarios set these
+        delays."""
         self.read_script: Callable[[int], None] | None = None
-        """A function that is called when the database executes a read of a node. Stories set this function."""
+        """A function that is called when the store executes a read of a node. Scenarios set this function."""
         self.commit_script: Callable[[int, Sequence[Write]], str] | None = None
-        """A function that decides what happens to a transaction. Stories set this function.
+        """A function that decides what happens to a transaction. Scenarios set this function.
 
         With "never", the transaction is not executed. With "late", it is executed after its caller gave up. With
-        "slow", it is executed at once, but answered only when the caller's time limit ends. With an empty text, the
+        "slow", it is executed immediately, but responds only at the caller's timeout. With an empty string, the
         transaction is executed as usual.
         """
         self.cpu = Cpu(timeline, 0.0)
-        """Each request is a piece of work. Stories set its cost."""
+        """Each request is a piece of work. Scenarios set its cost."""
         self._timeline = timeline
         self._options = options
         self._chaos = chaos
@@ -83,13 +84,13 @@ class SimStore:
         self._on_commit = on_commit
 
     def reached_by(self, node: int) -> bool:
-        """Return True if the database would answer `node` now."""
+        """Return True if the store would respond to `node` now."""
         return self._media.reaches_store(node, self._timeline.now)
 
     # ---------------------------------------------------------------- requests
 
     def read(self, node: int, wanted: Sequence[str] | None, made: Made) -> None:
-        """Read the keys in `wanted` from the database, or all keys if `wanted` is None."""
+        """Read the keys in `wanted` from the store, or all keys if `wanted` is None."""
 
         timeout_s = self._options.timings.store_read_timeout_s
 
@@ -109,7 +110,7 @@ class SimStore:
             self._later(node, wait_s + self._delay(), execute)
 
     def _queue(self, node: int, pauses_s: Sequence[float]) -> float:
-        """Return how long a request waits for the processor. After each pause, its sender sends a copy."""
+        """Return how long a request waits for the CPU. After each pause, its sender sends a copy."""
         wait_s = self.cpu.add_work()
 
         def copy() -> None:
@@ -123,9 +124,9 @@ class SimStore:
     def commit(
         self, node: int, guards: Sequence[Guard], writes: Sequence[Write], made: Made, patience: int = 1
     ) -> None:
-        """Send a transaction to the database.
+        """Send a transaction to the store.
 
-        The answer may be lost, and the transaction may be executed after its caller gave up (rule 8).
+        The response may be lost, and the transaction may be executed after its caller gave up (rule 8).
         """
         timeout_s = patience * self._options.timings.store_commit_timeout_s
         late = self._timeline.chance.random() < self._chaos().executed_late
@@ -165,9 +166,9 @@ class SimStore:
             self._later(node, wait_s + self._delay(), execute)
 
     def _refusal_delay(self, timeout_s: float) -> float:
-        """Return the time in seconds until a request to the database fails.
+        """Return the time in seconds until a request to the store fails.
 
-        A request to a leader that died is lost, so its caller waits for the whole time limit. As soon as the members
+        A request to a leader that died is lost, so its caller waits for the whole timeout. As soon as the members
         know that they have no leader, they refuse requests quickly.
         """
         if self._media.knows_no_leader(self._timeline.now):
@@ -181,7 +182,7 @@ class SimStore:
         return self._timeline.chance.uniform(0.3, 1.5) * self._options.store_delay_s
 
     def _fail(self, node: int, delay: float, made: Made, *, sure: bool = False) -> None:
-        """Let a request fail after `delay` seconds, and record that the node does not reach the database until then."""
+        """Let a request fail after `delay` seconds, and record that the node does not reach the store until then."""
         self._troubles.interrupt(node, delay)
         self._later(node, delay, lambda: made(None, sure=sure))
 
@@ -196,7 +197,7 @@ class SimStore:
             self._later(node, delay, lambda: made(result, sure=True))
 
     def _execute_late(self, guards: Sequence[Guard], writes: Sequence[Write], *, surely: bool = False) -> None:
-        """Execute a transaction after its caller gave up, if the database then has a leader, or never."""
+        """Execute a transaction after its caller gave up, if the store then has a leader, or never."""
         if not surely and self._timeline.chance.random() < 0.3:
             return
         delay = self._timeline.chance.uniform(0.1, 1.0) * self._chaos().late_s
@@ -211,7 +212,7 @@ class SimStore:
     # ---------------------------------------------------------------- execution
 
     def execute(self, guards: Sequence[Guard], writes: Sequence[Write]) -> CommitResult:
-        """Execute a transaction now, check its effect on nodes and groups, and let the services' watches deliver it."""
+        """Execute a transaction now, check its effect on nodes and groups, and let the daemons' watches deliver it."""
         touched = [write.key for write in writes if write.key.startswith(keys.MEMBER)]
         before = {
             item.key: decode(item.value, MemberRecord, item.key)

@@ -1,4 +1,4 @@
-"""The disk of one database member is full or read-only: real etcd on a small file system.
+"""The disk of one etcd member is full or read-only: real etcd on a small file system.
 
 The two other members go on: the cluster accepts changes, and loses none that it has acknowledged. Every node reports
 what is wrong and where. When the disk works again, the member returns without a command.
@@ -27,7 +27,7 @@ from quorate.model.records import Put
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
 
 SIZE_MIB = 176
-"""Etcd reserves two files of 64 MiB for its log of writes; the rest is for the database."""
+"""Etcd reserves two files of 64 MiB for its WAL; the rest is for its database file."""
 VALUE = b"x" * 200_000
 WRITES = 24
 """Together these values need more room than the database file has left when the disk is full."""
@@ -36,7 +36,7 @@ TIMEOUT_S = 30.0
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
-    """Three nodes. The database member of node3 has its own file system."""
+    """Three nodes. The etcd member of node3 has its own file system."""
     with on_loopback("d-disks", 3) as made:
         recipe = made.bootstrap(lambda _: None, CLI_ARGV)
         one, two, three = made.plan.node_machines
@@ -95,7 +95,7 @@ def access(lab: Lab, number: int, *, write: str = "") -> list[str]:
 
 
 def whole_again(lab: Lab, acknowledged: list[str]) -> None:
-    """Check that the member of node3 answers, votes, and has every acknowledged key."""
+    """Check that the member of node3 responds, votes, and has every acknowledged key."""
     until("nothing is wrong with it any more", lambda: fault(lab, 1) == "", TIMEOUT_S)
     until("all vote", lambda: len(status(lab, 1)["store"]["voters_up"]) == 3, TIMEOUT_S)
     check_nothing_lost(set(acknowledged) - set(access(lab, 3)))

@@ -1,4 +1,4 @@
-"""A cluster that has lost its majority for good goes on with the data of one node. Nodes that return get these data."""
+"""A cluster that has permanently lost its majority continues with one node's data. Returning nodes get these data."""
 
 from __future__ import annotations
 

@@ -74,7 +74,7 @@ def test_node_with_newer_data_reports_that_the_quorum_storage_went_back(two: Sce
 
 
 def until_copied(scenario: Scenario) -> None:
-    """Wait until node1 has a copy of the acknowledged changes. It makes a copy at most every half minute."""
+    """Wait until node1 has a snapshot of the acknowledged changes. It takes one at most every half minute."""
     copy = seen_from_here(scenario.lab, 1) / "copy.tar"
 
     def has_it() -> bool:

@@ -1,6 +1,6 @@
-"""No acknowledged write is lost when database members are killed under load, one after the other and all at once.
+"""No acknowledged write is lost when etcd members are killed under load, one after the other and all at once.
 
-The client logs every write that was acknowledged. The test compares this log with the database.
+The client logs every write that was acknowledged. The test compares this log with the store.
 """
 
 from __future__ import annotations

@@ -38,7 +38,7 @@ def lose_power_during_writes(lab: Lab, *nodes: int) -> Path:
 
 
 def missing(lab: Lab, record: Path) -> list[str]:
-    """Return the acknowledged writes that the database lacks, as soon as it answers."""
+    """Return the acknowledged writes that the store lacks, as soon as it responds."""
     words, found = (sys.executable, store_prober.__file__, str(record), "missing"), list[str]()
 
     def is_answered() -> bool:
@@ -58,11 +58,11 @@ def test_every_acknowledged_write_survives_a_power_loss_of_one_and_of_all_nodes(
             until("all nodes vote", lambda: scenario.has_voters_up(3), TIMEOUT_S)
 
 
-def test_checker_notices_a_database_that_does_not_sync(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_checker_notices_a_store_that_does_not_sync(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     wrap_etcd(tmp_path, monkeypatch, "export ETCD_UNSAFE_NO_FSYNC=true")
     monkeypatch.delenv(FINDINGS, raising=False)  # this loss is on purpose
     with namespaced("d-no-fsync", 1) as scenario:
-        sync_disk(scenario.lab, 1)  # otherwise, the whole database would be lost, and could not be asked
+        sync_disk(scenario.lab, 1)  # otherwise, the whole store would be lost, and could not be queried
         lost = missing(scenario.lab, lose_power_during_writes(scenario.lab, 1))
     with pytest.raises(AssertionError, match="acknowledged changes were lost"):
         check_nothing_lost(lost)

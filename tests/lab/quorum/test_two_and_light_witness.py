@@ -50,7 +50,7 @@ def either(scenario: Scenario) -> bool:
 
 @pytest.fixture(autouse=True)
 def whole(two: Scenario) -> Iterator[None]:
-    """After each test, wait until either node may go on alone and the group answers from node1."""
+    """After each test, wait until either node may continue alone and the group responds from node1."""
     yield
     two.lab.heal()
     for machine in two.lab.plan.node_machines:
@@ -72,7 +72,7 @@ def start_writer(scenario: Scenario, machine: str, name: str, seconds: float, co
 
 
 def lost(scenario: Scenario, machine: str, path: str) -> str:
-    """Return the numbers of acknowledged writes that the database lacks."""
+    """Return the numbers of acknowledged writes that the store lacks."""
     line = python_module_argv("real_nodes.store_prober", path, "missing")
     done = backends.run(scenario.lab.backend, scenario.lab.machine(machine), line, timeout_s=30.0, capture=True)
     assert done.returncode == 0, done.stderr
@@ -105,7 +105,7 @@ def alone(scenario: Scenario) -> list[int]:
 
 
 def waits(scenario: Scenario, node: int) -> bool:
-    """Return True if the node says that the database does not answer, and that the node does not go on alone."""
+    """Return True if the node says that the store does not respond, and that the node does not continue alone."""
     told = json.loads(scenario.cli(node, "status", "--json"))["problems"]
     codes = {problem["code"] for problem in told}
     return "light_witness_waits" in codes and bool(

@@ -1,6 +1,6 @@
 """Two real nodes with a quorum storage that both can reach: the failures for which a quorum resource exists.
 
-Every test begins and ends with all three votes. The group must never answer from two nodes at once.
+Every test begins and ends with all three votes. The group must never respond from two nodes at once.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def two() -> Iterator[Scenario]:
 
 @pytest.fixture(autouse=True)
 def whole(two: Scenario) -> Iterator[None]:
-    """After each test, wait until all three vote and the group answers from node1."""
+    """After each test, wait until all three vote and the group responds from node1."""
     yield
     for machine in two.lab.plan.node_machines:
         if not two.lab.backend.is_on(machine):
@@ -75,7 +75,7 @@ def refused(scenario: Scenario, *words: str) -> str:
 
 @pytest.mark.conformance("QU-03", "QU-06", "QU-12", "QU-29", "CF-08", "CF-06")
 @pytest.mark.shows("promise 2", "node_and_disk_majority", "directory")
-def test_other_node_takes_group_and_storage_of_a_lost_owner_which_later_gets_the_newest_database_alone(
+def test_group_and_storage_fail_over_and_lost_owner_later_gets_newest_store_alone(
     two: Scenario,
 ) -> None:
     """The lost node has old data, and starts first after a loss of both nodes."""
@@ -182,7 +182,7 @@ def test_disk_only_quorum_needs_the_disk_but_not_the_other_node(two: Scenario) -
 def freezing(two: Scenario, tmp_path: Path) -> Iterator[Callable[[str], str]]:
     """Put the storage on its own file system; return a function that freezes and thaws it.
 
-    A write to a frozen file system hangs, like a write to a file server that does not answer.
+    A write to a frozen file system hangs, like a write to a file server that does not respond.
     """
     shared, image = two.lab.directory / SHARED_DIRECTORY, tmp_path / "image"
     for node in (1, 2):

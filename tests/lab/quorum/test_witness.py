@@ -1,4 +1,4 @@
-"""Two real nodes and a witness host: a third machine that votes, has a copy of the database, and runs no groups.
+"""Two real nodes and a witness host: a third machine that votes, has an etcd member, and runs no groups.
 
 The tests depend on each other: each one begins with the state that the previous test has left.
 """
@@ -127,7 +127,7 @@ def test_witness_that_lost_its_data_gets_a_new_member_and_votes_again(lab: Lab, 
 
 @pytest.mark.soak
 def test_witness_that_stopped_before_its_new_member_had_data_gets_another_member(lab: Lab, witness: Witness) -> None:
-    """The folder of the data exists then, but contains no log."""
+    """The data directory exists then, but contains no log."""
     witness.stop()
     (previous,) = (path for path in (witness.directory / "members").iterdir() if not path.suffix)
     shutil.rmtree(previous)

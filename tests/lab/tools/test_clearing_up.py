@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from in_soak import first
 from real_nodes import stand_ins
-from user_folders import Directories
+from user_directories import Directories
 
 from quorate.lab import backends, cgroup
 from quorate.lab.cleanup_ledger import CleanupLedger, ProcessIdentity
@@ -42,7 +42,7 @@ def quorate(*words: str) -> subprocess.CompletedProcess[str]:
 
 
 def left_behind(directory: Path) -> list[str]:
-    """Return everything that is left of the lab in this folder. Its processes have the folder in their environment."""
+    """Return all that is left of the lab in this directory. Its processes have the directory in their environment."""
     mark = f"{LAB_DIRECTORY_ENV_VAR}={directory}".encode()
     found = [str(directory)] if directory.exists() else []
     for entry in Path("/proc").iterdir():
@@ -220,7 +220,7 @@ def test_lab_without_root_uses_directories_and_loopback_addresses(directory: Pat
 def test_lab_in_a_directory_that_another_user_can_replace_is_neither_created_nor_used(
     directories: Directories, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The user could name his own process in the folder, and root ran commands in the namespaces of this process."""
+    """The user could name his own process in the directory, and root ran commands in this process's namespaces."""
     directory = directories.users / "lab"
     monkeypatch.setenv(LAB_DIRECTORY_ENV_VAR, str(directory))
     with pytest.raises(LabError, match="another user can replace it"):

@@ -42,7 +42,7 @@ def test_forked_command_has_the_same_output_and_status_as_a_started_one(lab: Lab
 
 
 @pytest.mark.slow
-def test_command_that_exceeds_its_time_limit_is_killed(lab: Lab, tmp_path: Path) -> None:
+def test_command_that_exceeds_its_timeout_is_killed(lab: Lab, tmp_path: Path) -> None:
     with socket.socket(socket.AF_UNIX) as silent:
         silent.bind(str(tmp_path / "silent"))
         silent.listen()

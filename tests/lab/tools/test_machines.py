@@ -99,15 +99,15 @@ def wait_until_there(path: Path) -> None:
 
 
 def hears(lab: Lab, origin: str | int, address: str) -> str:
-    """Return the machine that answers a connection, or the error."""
+    """Return the machine that responds to a connection, or the error."""
     done = inside(lab, origin, sys.executable, "-S", "-c", STREAM, address)
     return done.stdout.strip() or done.stderr.strip().splitlines()[-1].partition(":")[0]
 
 
 def hears_again(lab: Lab, origin: int, address: str) -> str:
-    """Return the machine that answers after a cut has ended.
+    """Return the machine that responds after a partition has ended.
 
-    The kernel looks for an address that did not answer only once a second, so the client tries several times.
+    The kernel looks for an address that did not respond only once a second, so the client tries several times.
     """
     return next((who for _ in range(10) if (who := hears(lab, origin, address)).startswith("node")), "nobody")
 
@@ -137,7 +137,7 @@ def test_each_lab_machine_has_its_own_directories_and_a_reboot_clears_only_run(l
     assert inside(lab, 1, "cat", "/run/quorate/x").returncode != 0, "a reboot forgets this"
 
 
-def test_cut_connection_gets_no_answer_and_works_again_when_restored(lab: Lab) -> None:
+def test_cut_connection_gets_no_response_and_works_again_when_restored(lab: Lab) -> None:
     lab.partition(1, 2, networks=["a"])
     assert hears(lab, 1, "10.77.1.2") == "TimeoutError"
     assert hears(lab, 1, "10.77.2.2") == "node2", "the other network is whole"
@@ -171,7 +171,7 @@ def test_machine_can_be_cut_from_all_other_nodes_and_still_reach_clients(lab: La
     assert hears(lab, 2, "10.77.1.3") == "node3"
 
 
-def test_frozen_machine_does_not_answer_until_it_is_unfrozen(lab: Lab) -> None:
+def test_frozen_machine_does_not_respond_until_it_is_unfrozen(lab: Lab) -> None:
     before = sorted(lab.backend.processes(lab.machine(2)))
     lab.freeze(2)
     assert hears(lab, 1, "10.77.1.2") in {"TimeoutError", "OSError"}

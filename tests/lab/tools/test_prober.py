@@ -1,4 +1,4 @@
-"""The prober as a real program, with servers that answer, refuse, or stay silent."""
+"""The prober as a real program, with servers that respond, refuse, or stay silent."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from quorate.lab.probes.protocols import parse_http_response, parse_query_respon
 from quorate.runtime.command_lines import python_module_argv
 
 ENOUGH = 40
-"""Connections after which a test has seen enough: more than the prober opens within one time limit."""
+"""Connections after which a test has seen enough: more than the prober opens within one timeout."""
 
 
 class Server:
-    """A server that accepts every connection, and answers it or stays silent."""
+    """A server that accepts every connection, and responds or stays silent."""
 
     def __init__(self, answer: bytes | None) -> None:
         self.socket = socket.create_server(("127.0.0.1", 0), backlog=256)
@@ -81,13 +81,13 @@ def probe_server(answer: bytes | None, record: Path) -> list[Probe]:
     return read_probes(record)
 
 
-def test_prober_records_each_answer_with_its_node(tmp_path: Path) -> None:
+def test_prober_records_each_response_with_its_node(tmp_path: Path) -> None:
     probes = probe_server(b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nnode2 1234", tmp_path / "record")
     assert len(probes) >= ENOUGH
     assert {(probe.result, probe.node) for probe in probes} == {("ok", "node2")}
 
 
-def test_prober_keeps_its_rate_when_a_server_does_not_answer(tmp_path: Path) -> None:
+def test_prober_keeps_its_rate_when_a_server_does_not_respond(tmp_path: Path) -> None:
     probes = probe_server(None, tmp_path / "record")
     assert len(probes) >= ENOUGH, "a question was asked although all earlier ones were still open"
     assert {probe.result for probe in probes} == {"limit"}
@@ -129,7 +129,7 @@ def wait_for_lines(record: Path, count: int) -> None:
         (b"gibberish\r\n\r\n", True, ("status", "")),
     ],
 )
-def test_prober_distinguishes_complete_incomplete_and_bad_answers(
+def test_prober_distinguishes_complete_incomplete_and_bad_responses(
     answer: bytes, ended: bool, judged: tuple[str, str] | None
 ) -> None:
     assert parse_http_response(answer, ended) == judged

@@ -1,4 +1,4 @@
-"""Detection of outages and double service in records that were written by hand."""
+"""Detection of outages and split brain in records that were written by hand."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def test_healthy_service_has_no_outage() -> None:
     assert longest_outage_ms(steady(0, 1000)) == 0
 
 
-def test_outage_lasts_from_the_last_good_probe_sent_to_the_next_good_answer() -> None:
+def test_outage_lasts_from_the_last_good_probe_sent_to_the_next_good_response() -> None:
     record = steady(0, 100) + failing(100, 900) + steady(900, 1000, "node2", latency=2.0)
     assert find_outages(record) == [Outage(90, 902, 812, 10, 80, "node1", "node2")]
     assert longest_outage_ms(record) == 812
@@ -52,15 +52,15 @@ def test_one_lost_probe_is_no_outage() -> None:
     assert find_outages(steady(0, 100) + failing(100, 110) + steady(110, 200)) == []
 
 
-def test_several_slow_answers_in_a_row_are_one_outage() -> None:
-    """Every probe was answered, but clients waited up to 210 ms."""
+def test_several_slow_responses_in_a_row_are_one_outage() -> None:
+    """Every probe got a response, but clients waited up to 210 ms."""
     waiting = [Probe(sent, "ok", 310 - sent, "node1") for sent in range(100, 310, 10)]
     (found,) = find_outages(steady(0, 100) + waiting + steady(310, 400))
     assert (found.begin_ms, found.end_ms, found.failed) == (90, 310, 0)
     assert found.is_certain
 
 
-def test_one_slow_answer_among_quick_ones_is_no_outage() -> None:
+def test_one_slow_response_among_quick_ones_is_no_outage() -> None:
     record = [*steady(0, 100), Probe(100, "ok", 200, "node1"), *steady(110, 400)]
     assert find_outages(record) == []
 
@@ -82,27 +82,27 @@ def test_outage_shows_how_long_the_prober_itself_did_not_run() -> None:
     assert not found.is_certain
 
 
-def test_hand_over_is_not_double_service() -> None:
+def test_hand_over_is_not_split_brain() -> None:
     assert find_split_brain(steady(0, 100, "node1") + steady(100, 200, "node2")) == []
 
 
-def test_hand_over_and_back_is_not_double_service() -> None:
+def test_hand_over_and_back_is_not_split_brain() -> None:
     record = steady(0, 100, "node1") + steady(150, 200, "node2") + steady(250, 400, "node1")
     assert find_split_brain(record) == []
 
 
-def test_an_answer_in_flight_during_a_hand_over_is_not_double_service() -> None:
+def test_a_response_in_flight_during_a_hand_over_is_not_split_brain() -> None:
     record = [*steady(0, 100, "node1"), Probe(95, "ok", 40, "node1"), *steady(105, 200, "node2")]
     assert find_split_brain(record) == []
 
 
-def test_interleaved_answers_are_double_service() -> None:
+def test_interleaved_responses_are_split_brain() -> None:
     record = [*steady(0, 200, "node1"), Probe(105, "ok", 2, "node2")]
     (proof,) = find_split_brain(record)
     assert (proof.at_ms, proof.node, proof.other) == (107, "node2", "node1")
 
 
-def test_answers_of_two_nodes_that_overlap_at_a_hand_over_are_double_service() -> None:
+def test_responses_of_two_nodes_that_overlap_at_a_hand_over_are_split_brain() -> None:
     record = steady(0, 200, "node1") + [Probe(sent + 5, "ok", 1, "node2") for sent in range(170, 400, 10)]
     assert {proof.node for proof in find_split_brain(record)} == {"node1", "node2"}
 
@@ -128,7 +128,7 @@ def test_record_is_read_in_order_of_time_without_an_incomplete_last_line(tmp_pat
 def test_outages_of_random_records_agree_with_a_simple_calculation(
     draws: list[tuple[bool, float]], threshold: float
 ) -> None:
-    """Service was down at a time if the last good probe sent before it and the next answer are far apart."""
+    """Service was down at a time if the last good probe sent before it and the next response are far apart."""
     record = [Probe(10.0 * place, "ok" if good else "limit", latency) for place, (good, latency) in enumerate(draws)]
     served = [probe for probe in record if probe.ok]
     record_end = max(probe.completed_ms for probe in record)
@@ -143,5 +143,5 @@ def test_outages_of_random_records_agree_with_a_simple_calculation(
     assert all(one.length_ms > threshold for one in found)
 
 
-def test_a_slow_last_answer_is_not_an_outage() -> None:
+def test_a_slow_last_response_is_not_an_outage() -> None:
     assert find_outages([*steady(0, 100), Probe(100, "ok", 40, "node1")]) == []

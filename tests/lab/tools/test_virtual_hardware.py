@@ -27,7 +27,7 @@ def _command(directory: Path, hardware: VirtualMachineSettings = EMULATED, now_s
 
 @pytest.fixture
 def own() -> Iterator[Path]:
-    """Return the folder of machine 1. Its path is short enough for a socket."""
+    """Return the directory of machine 1. Its path is short enough for a socket."""
     with lab_directory() as directory:
         directory.with_name("node1").mkdir()
         yield directory.with_name("node1")
@@ -63,7 +63,7 @@ def test_disk_that_has_failed_still_fails_after_a_boot(own: Path) -> None:
     assert "node-name=data1,file=data1-file" in _command(own.parent)
 
 
-def test_answer_of_qemu_is_found_between_its_events(own: Path) -> None:
+def test_response_of_qemu_is_found_between_its_events(own: Path) -> None:
     def answer(listener: socket.socket) -> None:
         with listener.accept()[0] as connection:
             for lines in (b'{"QMP": {}}\n{"return": {}}\n', b'{"event": "STOP"}\n{"return": {"running": false}}\n'):

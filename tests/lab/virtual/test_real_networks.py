@@ -1,6 +1,6 @@
-"""Two nodes and a witness host on a bond with VLANs: pulled cables, delay and loss, and a silence.
+"""Two nodes and a witness host on a bond with VLANs: pulled cables, delay and loss, and a network outage.
 
-All networks of the cluster and the service address are on the one bond, so nothing else can hide its failure.
+All networks of the cluster and the virtual IP are on the one bond, so nothing else can hide its failure.
 Machine 3 is the witness host, and also the client of the address.
 """
 
@@ -47,7 +47,7 @@ def machines() -> Iterator[Machines]:
 
 
 def _until_address_on(machines: Machines, node: int) -> None:
-    """Wait until the client gets answers, and knows the hardware address of this node without having asked again."""
+    """Wait until the client gets responses, and knows the hardware address of this node without a new request."""
     card = machines.run(node, "cat /sys/class/net/bond0/address").strip()
     machines.until(f"node {node} has announced", lambda: card in machines.run(3, f"ip neighbour show {ADDRESS}"))
     machines.run(3, f"ping -c 1 -w 10 {ADDRESS}")
@@ -103,7 +103,7 @@ def _pull_all(machines: Machines, numbers: tuple[int, ...], *, up: bool) -> None
             machines.on_switch("ip", "link", "set", machine.port(network), *bridge)
 
 
-def test_program_is_frozen_in_a_silence_and_killed_frozen_after_a_takeover(
+def test_program_is_frozen_in_a_network_outage_and_killed_frozen_after_a_takeover(
     machines: Machines, beacons: Beacons
 ) -> None:
     def is_frozen() -> bool:

@@ -55,7 +55,7 @@ def test_cut_delay_and_loss_concern_only_the_chosen_network(machines: Machines) 
     machines.until("all networks work", lambda: all(_reaches(machines, f"10.77.{network}.2") for network in (1, 5)))
 
 
-def test_paused_machine_does_not_answer_and_continues_later(machines: Machines) -> None:
+def test_paused_machine_does_not_respond_and_continues_later(machines: Machines) -> None:
     boot = machines.run(2, "cat /proc/sys/kernel/random/boot_id")
     with pytest.raises(LabError, match="cannot be powered off or frozen"):
         machines.lab.freeze("client")

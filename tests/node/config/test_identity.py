@@ -1,11 +1,11 @@
-"""The files for identity and replica: written as a whole, and refused if they are damaged or of another cluster."""
+"""The identity and saved cluster files: written atomically, and refused if corrupt or of another cluster."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
 import pytest
-from user_folders import files_below
+from user_directories import files_below
 
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
@@ -39,7 +39,7 @@ def test_machine_outside_a_cluster_has_no_identity(file_paths: FilePaths) -> Non
     assert load_identity(file_paths) is None
 
 
-def test_identity_and_replica_are_read_back_and_unknown_fields_are_ignored(file_paths: FilePaths) -> None:
+def test_identity_and_saved_cluster_are_read_back_and_unknown_fields_are_ignored(file_paths: FilePaths) -> None:
     file_paths.identity.write_bytes(
         b'{"cluster_id":"c1","cluster_name":"demo","node":1,"name":"n1","written_by_a_newer_version":true}'
     )
@@ -67,13 +67,13 @@ def test_identity_file_that_cannot_be_read_is_refused(file_paths: FilePaths) -> 
 
 
 def test_an_identity_that_cannot_be_looked_for_is_refused_too(tmp_path: Path) -> None:
-    """As for a user who may not enter the folder; root may, but a name that is too long stops root as well."""
+    """As for a user who may not enter the directory; root may, but a name that is too long stops root as well."""
     with pytest.raises(Refused):
         load_identity(FilePaths(tmp_path / ("x" * 256)))
 
 
 @pytest.mark.parametrize("content", [None, *RUBBISH])
-def test_damaged_or_missing_replica_file_is_refused_by_name_and_not_changed(
+def test_corrupt_or_missing_saved_cluster_file_is_refused_by_name_and_not_changed(
     file_paths: FilePaths, content: bytes | None
 ) -> None:
     if content is not None:
@@ -86,7 +86,7 @@ def test_damaged_or_missing_replica_file_is_refused_by_name_and_not_changed(
     assert files_below(file_paths.root) == before
 
 
-def test_replica_of_another_cluster_is_refused_and_not_changed(file_paths: FilePaths) -> None:
+def test_saved_cluster_file_of_another_cluster_is_refused_and_not_changed(file_paths: FilePaths) -> None:
     save_cluster(file_paths, SavedCluster(cluster_id="c2", cluster=ClusterSpec(name="demo", id="c2"), nodes=()))
     before = files_below(file_paths.root)
     with pytest.raises(Refused) as refused:
@@ -97,7 +97,7 @@ def test_replica_of_another_cluster_is_refused_and_not_changed(file_paths: FileP
     assert files_below(file_paths.root) == before
 
 
-def test_an_unchanged_replica_is_not_written_again(file_paths: FilePaths) -> None:
+def test_an_unchanged_saved_cluster_is_not_written_again(file_paths: FilePaths) -> None:
     save_cluster(file_paths, REPLICA)
     before = file_paths.saved_cluster.stat().st_ino
     save_cluster(file_paths, REPLICA)
@@ -115,7 +115,7 @@ def test_file_is_replaced_as_a_whole_and_only_its_owner_can_read_it(file_paths: 
     assert [entry.name for entry in path.parent.iterdir()] == ["file"]
 
 
-def test_replica_is_written_although_a_crash_left_a_partial_file(file_paths: FilePaths) -> None:
+def test_saved_cluster_is_written_although_a_crash_left_a_partial_file(file_paths: FilePaths) -> None:
     (file_paths.state / "replica.json.new").write_bytes(b"half of somethi")
     save_cluster(file_paths, REPLICA)
     assert load_saved_cluster(file_paths, IDENTITY) == REPLICA

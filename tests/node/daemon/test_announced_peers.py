@@ -1,4 +1,4 @@
-"""What the service tells the sentinel about the other nodes: their addresses, and how much to record of each path."""
+"""What the daemon sends the sentinel about the other nodes: their addresses, and how much to record of each path."""
 
 from __future__ import annotations
 

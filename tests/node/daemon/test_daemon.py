@@ -1,4 +1,4 @@
-"""All parts of the service together, without a sentinel and without a database."""
+"""All parts of the daemon together, without a sentinel and without a store."""
 
 from __future__ import annotations
 
@@ -26,16 +26,16 @@ TIMEOUT_S = 60.0
 
 
 def create_service(root: Path) -> Daemon:
-    """Return the service of the first node of a new cluster."""
+    """Return the daemon of the first node of a new cluster."""
     networks = {"a": "10.77.1.1/24"}
-    ports = {"client": 1, "peer": 2}  # at the usual ports, the database of another test could answer
+    ports = {"client": 1, "peer": 2}  # at the usual ports, the etcd of another test could respond
     options = SetupOptions(name="alpha", node_name="node1", networks=networks, ports=ports, check_addresses=False)
     create_cluster(FilePaths(root), options)
     return Daemon(FilePaths(root))
 
 
 @pytest.mark.etcd
-async def test_service_empties_every_log_of_the_node_that_is_too_long(
+async def test_daemon_empties_every_log_of_the_node_that_is_too_long(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorate.node.log_size.CHECK_INTERVAL_S", 0.01)
@@ -58,7 +58,7 @@ async def test_service_empties_every_log_of_the_node_that_is_too_long(
 
 
 @pytest.mark.etcd
-async def test_status_shows_problems_with_the_certificates_of_authorities_and_witness_host(
+async def test_status_shows_problems_with_the_certificates_of_cas_and_witness_host(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(pki, "CA_VALIDITY_DAYS", CA_EXPIRY_WARNING_DAYS)
@@ -74,7 +74,7 @@ async def test_status_shows_problems_with_the_certificates_of_authorities_and_wi
 
 @pytest.mark.etcd
 @pytest.mark.conformance("SL-04")
-async def test_running_service_uses_a_changed_log_level_of_the_cluster(
+async def test_running_daemon_uses_a_changed_log_level_of_the_cluster(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     service, written = create_service(tmp_path), list[bool]()

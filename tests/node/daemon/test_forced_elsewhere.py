@@ -1,4 +1,4 @@
-"""A node gives up its database when it hears of a later forced quorum, and never goes back to a replaced one."""
+"""A node gives up its store when it hears of a later forced quorum, and never goes back to a replaced one."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_forced_node_does_not_ask_the_member_of_a_lost_node() -> None:
     assert endpoints(last_voter(LATER, 7)) == [NODES[0].client_url]
 
 
-async def test_replaced_database_is_not_read(tmp_path: Path) -> None:
+async def test_replaced_store_is_not_read(tmp_path: Path) -> None:
     node = SmallNode(tmp_path)
     node.context.saved_cluster = replace(node.context.saved_cluster, epoch=LATER)
     coordinator = Put(keys.COORDINATOR, encode(CoordinatorRecord(node=2, epoch=7)))
@@ -66,7 +66,7 @@ async def test_replaced_database_is_not_read(tmp_path: Path) -> None:
         await Watcher(node.context, node.decisions, ())._read_and_watch()
 
 
-def test_force_is_not_proposed_beside_a_working_database_or_to_the_only_voter() -> None:
+def test_force_is_not_proposed_beside_a_working_store_or_to_the_only_voter() -> None:
     assert plan_force_quorum(1, None, last_voter(7, 7).heard(), nodes=(1, 2, 3), voters=frozenset({3})) is None
     assert plan_force_quorum(1, None, (), nodes=(1, 2, 3), voters=frozenset({1})) is None
 

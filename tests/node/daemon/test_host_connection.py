@@ -1,4 +1,4 @@
-"""The service's connection to one resource host: commands become messages, and reports become states."""
+"""The daemon's connection to one resource host: commands become messages, and reports become states."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def inventory(*states: channel.StateReport) -> channel.InventoryReport:
 
 
 class Host:
-    """A resource host, with the commands that it received, and what the service learned from its reports."""
+    """A resource host, with the commands that it received, and what the daemon learned from its reports."""
 
     def __init__(self, directory: Path) -> None:
         self.path = directory / f"{SHARED_HOST_NAME}.sock"
@@ -101,7 +101,7 @@ class Host:
 async def connected(
     directory: Path, *, before: Callable[[HostConnection], None] = lambda connection: None
 ) -> AsyncIterator[Host]:
-    """Start a host and connect the service to it. `before` is called while there is no connection yet."""
+    """Start a host and connect the daemon to it. `before` is called while there is no connection yet."""
     host = Host(directory)
     before(host.connection)
     async with await asyncio.start_unix_server(host.accept, host.path):
@@ -252,8 +252,8 @@ async def test_resource_is_opened_when_a_lost_request_is_repeated_after_connecti
         assert host.heard == [build_open_message(WEB), channel.Online(WEB.id, 1)]
 
 
-async def test_state_sent_before_the_host_read_an_online_command_is_not_its_answer(tmp_path: Path) -> None:
-    """The state answers the open command before it. Otherwise a group would be reported as stopped."""
+async def test_state_sent_before_the_host_read_an_online_command_is_not_its_response(tmp_path: Path) -> None:
+    """The state responds to the open command before it. Otherwise a group would be reported as stopped."""
     async with connected(tmp_path) as host:
         host.say(inventory())
         await host.until(lambda: bool(host.inventories))
@@ -282,7 +282,7 @@ async def test_refused_open_ends_the_online_attempt_and_the_next_attempt_opens_a
         assert host.heard[2:] == [build_open_message(WEB), channel.Online(WEB.id, 2)]
 
 
-async def test_every_new_inventory_of_a_host_reaches_the_service(tmp_path: Path) -> None:
+async def test_every_new_inventory_of_a_host_reaches_the_daemon(tmp_path: Path) -> None:
     async with connected(tmp_path) as host:
         host.say(inventory(state(WEB.id, "online")), inventory(state(OTHER.id, "online")))
         await host.until(lambda: (SHARED_HOST_NAME, frozenset({OTHER.id})) in host.inventories)
@@ -308,7 +308,7 @@ async def test_refusal_is_logged_and_changes_the_state_if_it_ends_an_attempt(
         assert [(resource, word) for resource, word, _ in host.seen] == ([(WEB.id, becomes)] if becomes else [])
 
 
-async def test_log_lines_of_a_resource_reach_the_service(tmp_path: Path) -> None:
+async def test_log_lines_of_a_resource_reach_the_daemon(tmp_path: Path) -> None:
     async with connected(tmp_path) as host:
         host.say(channel.LogRecord(WEB.id, "info", "hello", 1.0), channel.ControlResponse(1))
         await host.until(lambda: bool(host.logged))
@@ -323,7 +323,7 @@ async def test_host_that_breaks_the_protocol_is_disconnected_and_connected_again
         await host.until(lambda: host.writer is not first)
 
 
-async def test_operation_of_a_type_gets_its_answer_and_fails_if_the_host_ends(tmp_path: Path) -> None:
+async def test_operation_of_a_type_gets_its_response_and_fails_if_the_host_exits(tmp_path: Path) -> None:
     async with connected(tmp_path) as host:
 
         def asked() -> list[channel.ControlRequest]:

@@ -1,4 +1,4 @@
-"""A restarted service adopts the resources that run in hosts before it reports anything about them."""
+"""A restarted daemon adopts the resources that run in hosts before it reports anything about them."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ ELSEWHERE = Assignment(group="g", owner=1, incarnation="1.a", number=6)
 
 
 class Node:
-    """Node 2 with a new service, and a host that already ran these resources before."""
+    """Node 2 with a new daemon, and a host that already ran these resources before."""
 
     def __init__(self, directory: Path, running: Mapping[str, str], assignment: Assignment) -> None:
         self.directory = directory
@@ -73,7 +73,7 @@ class Node:
         self.now = 1.0
         self.down = False
         self.spent: int | None = None
-        """The restarts of resource `server` that a former service recorded."""
+        """The restarts of resource `server` that a previous daemon recorded."""
         self.joins: list[str] = []
         self.commands: list[Command] = []
         self.statuses: list[GroupStatus] = []
@@ -175,7 +175,7 @@ class Node:
         writer.close()
 
     async def adopt(self) -> None:
-        """Read the database, and wait until the service knows all resources of the host."""
+        """Read the store, and wait until the daemon knows all resources of the host."""
         self.read_store()
         await self.until_adopted()
 
@@ -200,8 +200,8 @@ async def restarted(directory: Path, running: Mapping[str, str], assignment: Ass
 BOTH = {"server": "online", "address": "online"}
 
 
-async def test_restarted_service_adopts_running_resources_without_a_new_start(tmp_path: Path) -> None:
-    """Seen in the lab: a restarted service read the host before the database, and reported its groups as offline."""
+async def test_restarted_daemon_adopts_running_resources_without_a_new_start(tmp_path: Path) -> None:
+    """Seen in the lab: a restarted daemon read the host before the store, and reported its groups as offline."""
     async with restarted(tmp_path, BOTH) as node:
         node.step()
         await pass_time(0.05)
@@ -240,7 +240,7 @@ async def test_node_without_a_resource_host_asks_for_admission_after_the_limit(t
         assert node.joins == ["join/2"]
 
 
-async def test_restarted_service_starts_a_resource_that_does_not_run(tmp_path: Path) -> None:
+async def test_restarted_daemon_starts_a_resource_that_does_not_run(tmp_path: Path) -> None:
     async with restarted(tmp_path, {"address": "online", "server": "offline"}) as node:
         await node.adopt()
         assert [(type(c), c.spec.id) for c in node.commands if isinstance(c, BringOnline)] == [(BringOnline, "server")]
@@ -255,8 +255,8 @@ async def test_start_after_a_failure_is_counted_as_a_restart(tmp_path: Path) -> 
         assert node.restarts == {"server": 1}
 
 
-async def test_restarts_of_a_resource_still_count_after_a_restart_of_the_service(tmp_path: Path) -> None:
-    """Otherwise a failing resource would get all its restarts again when the service is killed."""
+async def test_restarts_of_a_resource_still_count_after_a_restart_of_the_daemon(tmp_path: Path) -> None:
+    """Otherwise a failing resource would get all its restarts again when the daemon is killed."""
     async with restarted(tmp_path, {"address": "online", "server": "failed"}) as node:
         node.spent = 3
         await node.adopt()
@@ -270,7 +270,7 @@ async def test_resources_that_run_here_are_ended_if_another_node_owns_their_grou
         assert {c.resource for c in node.commands if isinstance(c, ForceOffline)} == {"server", "address"}
 
 
-async def test_resource_that_was_deleted_while_no_service_ran_is_closed(tmp_path: Path) -> None:
+async def test_resource_that_was_deleted_while_no_daemon_ran_is_closed(tmp_path: Path) -> None:
     async with restarted(tmp_path, {**BOTH, "deleted": "online"}) as node:
         await node.adopt()
         async with asyncio.timeout(60), node.news:
@@ -280,7 +280,7 @@ async def test_resource_that_was_deleted_while_no_service_ran_is_closed(tmp_path
 
 
 async def test_hosts_learn_of_changed_and_deleted_resources_and_renamed_groups(tmp_path: Path) -> None:
-    """This includes resources that are offline there, and resources that were open before this service started."""
+    """This includes resources that are offline there, and resources that were open before this daemon started."""
     server = ResourceSpec(id="server", name="server", type="t", group="g", depends_on=(("address",),))
     async with restarted(tmp_path, {"server": "online", "address": "offline", "gone": "offline"}) as node:
 
@@ -348,7 +348,7 @@ async def until(holds: Callable[[], bool]) -> None:
 
 
 async def test_separate_host_is_ended_when_its_resource_no_longer_needs_it(tmp_path: Path) -> None:
-    """The service removes the connection while it is open. That loss must not count as a failure."""
+    """The daemon removes the connection while it is open. That loss must not count as a failure."""
     async with restarted(tmp_path, {"address": "online"}) as node:
         await node.adopt()
         async with await asyncio.start_unix_server(node.accept_own, tmp_path / "own-server.sock"):
@@ -475,7 +475,7 @@ async def test_delayed_start_is_sent_only_while_lease_and_assignment_are_valid(t
 
 
 async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path: Path) -> None:
-    """Two instances would drive one DRBD device, and the former host would end it under the primary."""
+    """Two instances would drive one DRBD device, and the previous host would stop it under the primary."""
     async with AsyncExitStack() as last, restarted(tmp_path, {}) as node:
         last.callback((await asyncio.start_unix_server(node.accept_own, tmp_path / "own-former-1.sock")).close)
         disk = ResourceSpec(

@@ -1,4 +1,4 @@
-"""The programs that stand in for those of Pacemaker, called as OCF agents call them, with the answers of a service."""
+"""The programs that stand in for those of Pacemaker, called as OCF agents call them, with a daemon's responses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The service answers programs: their keys move with the group, and a former owner can never write."""
+"""The daemon responds to programs: their keys move with the group, and a previous owner can never write."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from quorate.wire.program_requests import DISK_CLAIM_PATH, ProgramAnswer, Progra
 
 
 class Node:
-    """The service of one node, and the programs of the resource `site` there."""
+    """The daemon of one node, and the programs of the resource `site` there."""
 
     def __init__(self, world: NodeInMemory, node: int, token: int) -> None:
         self.world = world
@@ -78,7 +78,7 @@ async def test_keys_of_a_program_move_with_its_group_and_are_deleted_with_it(wor
 
 
 async def test_previous_owner_that_has_not_heard_of_its_loss_cannot_write(world: NodeInMemory) -> None:
-    """The replica of the node is old at first, so only the guards of the transaction protect the new owner."""
+    """The cache of the node is stale at first, so only the guards of the transaction protect the new owner."""
     first = Node(world, 1, 1)
     first.context.view = ClusterView()
     first.context.view.reset(world.view.position, (await world.store.read(prefixes=("",))).items)
@@ -98,7 +98,7 @@ async def test_previous_owner_that_has_not_heard_of_its_loss_cannot_write(world:
 
 
 @pytest.mark.parametrize("fault", [Fault.LOST_ANSWER, Fault.LATE_EXECUTION, Fault.NEVER_EXECUTED])
-async def test_write_is_carried_out_once_if_the_database_does_not_answer(world: NodeInMemory, fault: Fault) -> None:
+async def test_write_is_executed_once_if_the_store_does_not_respond(world: NodeInMemory, fault: Fault) -> None:
     node = Node(world, 1, 1)
     world.store.inject(None, fault)
     assert await node.ask("PUT", "/v1/keys/a", b"1", condition="0") == ProgramAnswer(status=204, version="1")
@@ -116,7 +116,7 @@ async def test_request_that_is_sent_twice_is_carried_out_once(world: NodeInMemor
     assert (await node.ask("GET", "/v1/keys/a") or ProgramAnswer()).body == b"2"
 
 
-async def test_request_waits_while_the_database_is_away_for_a_moment(world: NodeInMemory) -> None:
+async def test_request_waits_while_the_store_is_briefly_unavailable(world: NodeInMemory) -> None:
     node = Node(world, 1, 1)
     world.store.inject(Fault.UNAVAILABLE, None, Fault.UNAVAILABLE)
     assert status(await node.ask("PUT", "/v1/keys/a", b"1")) == 204

@@ -100,7 +100,7 @@ async def test_paused_node_stays_paused_when_it_is_stopped(node: Node) -> None:
 
 
 def hear(node: Node, other: int, *, silent: bool = False) -> None:
-    """Let the sentinel report if heartbeats of another node arrive, and let the run loop of the service do one step."""
+    """Let the sentinel report if heartbeats of another node arrive, and let the run loop of the daemon do one step."""
     heard = Heard(Peer(other, f"{other}.a"), epoch=1, up=True, acting=False, silent=silent)
     node.context.report = replace(REPORT, incarnation="1.a", heard=(heard,))
     node.context.wake_waiting_tasks()

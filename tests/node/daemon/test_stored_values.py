@@ -32,7 +32,7 @@ RUNS = encode(JobRuns(since_s=1.0, runs=(JobRun(due_s=60.0, node="node1", began_
 
 
 class Owner:
-    """The service of the node that owns the group web, with the resources site and job."""
+    """The daemon of the node that owns the group web, with the resources site and job."""
 
     def __init__(self, world: NodeInMemory) -> None:
         self.world = world

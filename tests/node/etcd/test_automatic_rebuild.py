@@ -1,4 +1,4 @@
-"""A node whose member of the database has an older disk requests a new member by itself."""
+"""A node whose etcd member has an older disk requests a new member by itself."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ async def listed(_: str) -> bool:
 
 
 async def test_node_requests_a_new_member_for_an_older_disk_as_an_operator_would(tmp_path: Path) -> None:
-    """The request once named functions that had been renamed, and the service ended."""
+    """The request once named functions that had been renamed, and the daemon exited."""
     async with faces_world(tmp_path / "faces") as world:
         await world.put(
             *((f"{keys.SPEC_NODE}{n}", replace(known.record, votes=1)) for n, known in world.view.nodes.items())
@@ -106,7 +106,7 @@ async def test_only_a_new_exit_of_etcd_shows_damage_and_the_damaged_files_are_ke
     assert not age.needs_rebuild
 
 
-def test_member_with_changes_that_the_database_lacks_waits_for_a_person(tmp_path: Path) -> None:
+def test_member_with_changes_that_the_store_lacks_waits_for_an_administrator(tmp_path: Path) -> None:
     age = RollbackGuard(GivenContext(root=tmp_path), no, listed)
     age.blocked_by = LogAheadOfCluster(())
     age.mark_corrupt("panic")

@@ -1,4 +1,4 @@
-"""When a node starts its member of the database, with which arguments, and when it does not start the member."""
+"""When a node starts its etcd member, with which arguments, and when it does not start the member."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ async def keeper(tmp_path: Path) -> AsyncIterator[Keeper]:
         yield Keeper(tmp_path, etcd_client)
 
 
-async def test_first_node_of_a_new_cluster_starts_a_new_database(keeper: Keeper) -> None:
+async def test_first_node_of_a_new_cluster_starts_a_new_store(keeper: Keeper) -> None:
     assert keeper.start(spec(1))
     flags = keeper.flags()
     assert flags["initial-cluster-state"] == "new"
@@ -94,10 +94,10 @@ async def test_member_without_data_is_not_started_if_the_cluster_has_other_nodes
     assert keeper.started == []
 
 
-async def test_lost_data_directory_is_reported_and_no_new_database_is_started(
+async def test_lost_data_directory_is_reported_and_no_new_store_is_started(
     keeper: Keeper, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """A single voting node looks like the first node of a new cluster. A new database would lose all data."""
+    """A single voting node looks like the first node of a new cluster. A new store would lose all data."""
     write_file_atomically(keeper.keeper._file_paths.cluster_formed, b"test")
     assert not keeper.start(spec(1))
     assert keeper.started == []
@@ -124,7 +124,7 @@ async def test_node_continues_to_its_pending_vote_although_enough_nodes_vote(
 
 
 def test_only_the_newest_directories_of_removed_voting_members_are_kept(tmp_path: Path) -> None:
-    """A machine behind a firewall once joined and left every four seconds, and each time left a folder behind."""
+    """A machine behind a firewall once joined and left every four seconds, and each time left a directory behind."""
     directory, never_voted = tmp_path / "node-4", tmp_path / "node-4.never-voted"
     for number in range(12):
         directory.mkdir()
@@ -140,7 +140,7 @@ def test_only_the_newest_directories_of_removed_voting_members_are_kept(tmp_path
 
 @pytest.mark.etcd
 @pytest.mark.parametrize(("voters", "expected"), [(0, [*range(9), 29, 40]), (MAX_VOTERS, [])])
-async def test_node_that_gets_no_vote_seldom_asks_an_unchanged_database(
+async def test_node_that_gets_no_vote_seldom_queries_an_unchanged_store(
     tmp_path: Path, voters: int, expected: list[int]
 ) -> None:
     asked_in, steps = list[int](), itertools.count(1)

@@ -1,4 +1,4 @@
-"""A node compares its data with a database that works without it, even if the database does not answer at first."""
+"""A node compares its data with a store that works without it, even if the store does not respond at first."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from quorate.wire.sentinel_channel import EndProcess
 
 
 def working(node: int) -> Heard:
-    """Return the heartbeat data of a node whose member of the database has a leader."""
+    """Return the heartbeat data of a node whose etcd member has a leader."""
     log = RaftLogPosition(f"b{node}", 100)
     peer = Peer(node, f"{node}.x")
     return Heard(peer, epoch=1, up=True, acting=False, silent=False, log=log, log_in_use=True, log_led=True)
 
 
 def member_age(directory: Path, answers: list[bool | None], nodes: int = 3, third_vote: int = 0) -> RollbackGuard:
-    """Return the age check of a member. Each answer shows if the database lacks changes; None means no answer."""
+    """Return the age check of a member. Each response shows if the store lacks changes; None means no response."""
     numbers = range(1, nodes + 1)
     context = GivenContext(nodes=[NodeSpec(node=node, name=f"n{node}", votes=1) for node in numbers], root=directory)
     context.saved_cluster = replace(context.saved_cluster, quorum=QuorumSpec(votes=third_vote))
@@ -53,8 +53,8 @@ def is_stopped(age: RollbackGuard) -> bool:
 
 
 @pytest.mark.parametrize("ahead", [True, False])
-async def test_member_is_compared_until_the_database_answers_and_stopped_if_ahead(tmp_path: Path, ahead: bool) -> None:
-    """A missing answer once counted as "the database lacks nothing", and all members then served other data."""
+async def test_member_is_compared_until_the_store_responds_and_stopped_if_ahead(tmp_path: Path, ahead: bool) -> None:
+    """A missing response once counted as "the store lacks nothing", and all members then served other data."""
     answers = [None, None, ahead]
     age = member_age(tmp_path, answers)
     for _ in range(2):
@@ -68,7 +68,7 @@ async def test_member_is_compared_until_the_database_answers_and_stopped_if_ahea
 
 
 async def test_stopped_member_stays_stopped_after_a_restart_until_it_is_rebuilt(tmp_path: Path) -> None:
-    """The new service has read only the present database, so it cannot find the difference again."""
+    """The new daemon has read only the current store, so it cannot find the difference again."""
     await member_age(tmp_path, [True]).check()
     restarted = member_age(tmp_path, [])
     assert not await restarted.may_start()
@@ -80,9 +80,7 @@ async def test_stopped_member_stays_stopped_after_a_restart_until_it_is_rebuilt(
 
 
 @pytest.mark.parametrize(("member", "runs"), [(0xB1, True), (0xA1, False)])
-async def test_member_is_stopped_if_the_database_no_longer_lists_its_id(
-    tmp_path: Path, member: int, runs: bool
-) -> None:
+async def test_member_is_stopped_if_the_store_no_longer_lists_its_id(tmp_path: Path, member: int, runs: bool) -> None:
     """The disk is a copy from a time before the member was rebuilt. With such a disk, etcd exited again and again."""
     age = member_age(tmp_path, [False])
     for _ in range(2):
@@ -94,8 +92,8 @@ async def test_member_is_stopped_if_the_database_no_longer_lists_its_id(
 
 @pytest.mark.parametrize("last_entry", [7, 6])
 async def test_member_does_not_start_if_its_node_remembers_more_of_its_log(tmp_path: Path, last_entry: int) -> None:
-    """Only the member's folder was set back. Once the cluster went on from it, and later this node believed that its
-    disk had more than the database.
+    """Only the member's directory was set back. Once the cluster continued from it, and later this node believed its
+    disk had more than the store.
     """
     member = b"\xb1\x01"  # as etcd writes the number 0xB1
     write_log(FilePaths(tmp_path).store / "node-1", int.from_bytes(member, "big"), last_entry)

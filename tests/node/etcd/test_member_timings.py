@@ -1,4 +1,4 @@
-"""After a change of the profile, a node restarts its database member, and the coordinator records the end."""
+"""After a change of the profile, a node restarts its etcd member, and the coordinator records the end."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ async def test_member_restarts_once_with_the_timings_of_the_new_profile(node: No
     assert isinstance(command, RunProcess)
     assert "--election-timeout=270" in command.argv
     assert restart == RestartProcess("etcd")
-    await node.task.step()  # the process has ended, and the report is still the former one
+    await node.task.step()  # the process has exited, and the report is still the previous one
     with node.member_runs_with(270):
         await node.task.step()
     assert node.context.sent == [command, restart]

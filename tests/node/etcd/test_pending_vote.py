@@ -1,6 +1,6 @@
 """A member never gets its vote while the record of its node can still lose the mark *pending* (design §3).
 
-Otherwise the database would have a voter that the rules of authority do not count.
+Otherwise the store would have a voter that the rules of authority do not count.
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ async def etcd_client(tmp_path: Path) -> AsyncIterator[SlowAnswers]:
 async def test_mark_of_a_previous_member_is_written_again_before_a_promotion(
     tmp_path: Path, etcd_client: SlowAnswers
 ) -> None:
-    """The coordinator has sent the transaction that clears the old mark, and the database executes it late."""
+    """The coordinator has sent the transaction that clears the old mark, and the store executes it late."""
     cluster = Cluster(node=2, root=tmp_path, etcd_client=etcd_client, settings=Settings(etcd="/opt/etcd"))
     cluster.file_paths.store.mkdir(parents=True)
     old_mark = await cluster.put(KEY, encode(PENDING))

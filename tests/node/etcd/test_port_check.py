@@ -1,4 +1,4 @@
-"""Another program that uses a port of the database is found and named. The tests use real sockets on loopback."""
+"""Another program that uses a port of etcd is found and named. The tests use real sockets on loopback."""
 
 from __future__ import annotations
 
@@ -42,9 +42,7 @@ class Watched:
 @pytest.mark.parametrize(
     ("address", "family"), [("127.0.0.1", socket.AF_INET), ("0.0.0.0", socket.AF_INET), ("::", socket.AF_INET6)]
 )
-async def test_program_on_a_port_of_the_database_is_named_until_it_ends(
-    address: str, family: socket.AddressFamily
-) -> None:
+async def test_program_on_a_port_of_etcd_is_named_until_it_exits(address: str, family: socket.AddressFamily) -> None:
     node = Watched(address, family)
     with node.other:
         name, number = (await node.check())[1].split(" (process ")

@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from user_folders import files_below
+from user_directories import files_below
 
 from quorate.model.base import encode
 from quorate.model.quorum.etcd_versions import EtcdVersions

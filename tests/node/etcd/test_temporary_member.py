@@ -17,7 +17,7 @@ QUORUM = Member(id=3, name="", peerURLs=("https://10.0.0.1:2382",), isLearner=Tr
 
 
 class Log:
-    """A member that still reads its log. Each question gets the next list; the last list is repeated."""
+    """A member that still reads its log. Each request gets the next list; the last list is repeated."""
 
     def __init__(self, *lists: tuple[Member, ...] | None) -> None:
         self._lists: Iterator[tuple[Member, ...] | None] = iter(lists)

@@ -20,7 +20,7 @@ from quorate.node.keys import key_files
 
 @pytest.fixture
 def directory(tmp_path: Path) -> Path:
-    """Make the keys of a node in a new cluster, and return their folder."""
+    """Create the keys of a node in a new cluster, and return their directory."""
     file_paths = FilePaths(tmp_path)
     make_pki(file_paths)
     return file_paths.pki
@@ -35,7 +35,7 @@ def states(directory: Path) -> list[NodeKeys]:
 
 
 def understands(directory: Path, server: NodeKeys, client: NodeKeys) -> bool:
-    """Return True if two members of the database with these keys accept each other's certificates."""
+    """Return True if two etcd members with these keys accept each other's certificates."""
     for number, held in ((1, server), (2, client)):
         place = directory / str(number)
         place.mkdir(exist_ok=True)
@@ -79,7 +79,7 @@ def test_nodes_accept_each_other_if_their_keys_are_one_replacement_step_apart(di
 
 
 def test_node_with_only_the_old_keys_is_refused_after_the_last_step(directory: Path) -> None:
-    """An evicted node can still sign certificates with the old authority, but no node accepts them."""
+    """An evicted node can still sign certificates with the old CA, but no node accepts them."""
     old, *_, new = states(directory)
     assert not understands(directory, new, old)
     assert bytes.fromhex(old.heartbeat_keys) not in bytes.fromhex(new.heartbeat_keys)
@@ -143,7 +143,7 @@ def test_interrupted_step_of_a_key_replacement_can_be_repeated(directory: Path) 
 
 
 def test_api_accepts_the_old_certificate_of_a_node_that_was_off(directory: Path) -> None:
-    """The node uses its old certificate to ask for the new keys. The database shows which node has the key."""
+    """The node uses its old certificate to request the new keys. The store shows which node has the key."""
     old, *_, new = states(directory)
     key_files.write_keys(directory, old, node_spec(1))
     certificate = (directory / key_names.NODE_CERT_FILE).read_bytes()

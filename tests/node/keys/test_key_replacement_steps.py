@@ -1,4 +1,4 @@
-"""Nodes replace the keys that they share. The tests use real key files and one database in memory."""
+"""Nodes replace the keys that they share. The tests use real key files and one store in memory."""
 
 from __future__ import annotations
 
@@ -30,11 +30,11 @@ FIRST = KeyRotationProgress(number=1, step="done")
 
 
 class Crash(Exception):
-    """Ends the service of a node in a test."""
+    """Stops the daemon of a node in a test."""
 
 
 class Nodes:
-    """Three nodes. Those in `off` do not answer, and those in `evicted` no longer belong to the cluster."""
+    """Three nodes. Those in `off` do not respond, and those in `evicted` no longer belong to the cluster."""
 
     def __init__(self, world: NodeInMemory, root: Path) -> None:
         self.world = world
@@ -43,7 +43,7 @@ class Nodes:
         self.restarts: list[int] = []
         self.askers: set[int] = set()
         self.crashes: set[tuple[int, KeyRotationProgress]] | None = None
-        """The steps after which a service crashed before it could report them. None: no service crashes."""
+        """The steps after which a daemon crashed before it could report them. None: no daemon crashes."""
         self.evicted_nodes: list[int] = []
         self.contexts = {
             node: GivenContext(world.view, world.store, node=node, root=root / f"node{node}") for node in (1, 2, 3)
@@ -82,7 +82,7 @@ class Nodes:
                         await part.check(store_unresponsive=False)
                     except Crash:
                         self.parts = {**self.parts, node: self._part(node)}
-                    await self.world.put((keys.HISTORY_PRUNE_POINT, FIRST))  # so the replica gets all writes
+                    await self.world.put((keys.HISTORY_PRUNE_POINT, FIRST))  # so the cache gets all writes
             if (known := self.world.view.key_change) is not None and known.record.step == "done":
                 return
         raise AssertionError("the replacement did not end")
@@ -140,8 +140,8 @@ async def test_a_copy_of_a_machine_does_not_take_the_turn_of_the_original(nodes:
     await nodes.run()
 
 
-async def test_node_keeps_its_keys_if_the_database_is_silent_during_a_replacement(nodes: Nodes) -> None:
-    """During a replacement each member restarts. With two voters, the database does not answer during that time."""
+async def test_node_keeps_its_keys_if_the_store_is_unreachable_during_a_replacement(nodes: Nodes) -> None:
+    """During a replacement each member restarts. With two voters, the store does not respond during that time."""
     held = key_files.read_keys(nodes.directories[1])
     accepted = key_files.accept_new_keys(held, key_files.generate_keys("test", 2))
     key_files.write_keys(nodes.directories[1], accepted, node_spec(1))
@@ -162,7 +162,7 @@ async def test_node_takes_no_keys_if_those_of_the_other_nodes_do_not_fit_togethe
     assert "do not match" in logged(capsys)[-1]
 
 
-async def test_node_follows_newer_keys_of_most_other_nodes_although_a_database_answers_with_the_old_ones(
+async def test_node_follows_newer_keys_of_most_nodes_although_a_store_returns_the_old_ones(
     nodes: Nodes,
 ) -> None:
     """An evicted machine can start a cluster of its own with its old data. A node that was off could follow it."""
@@ -184,7 +184,7 @@ async def test_only_the_coordinator_asks_a_minority_that_is_down(nodes: Nodes) -
     assert nodes.askers == {1}
 
 
-async def test_node_that_hears_most_others_seldom_asks_for_keys_while_the_database_is_silent(nodes: Nodes) -> None:
+async def test_node_that_hears_most_others_seldom_requests_keys_while_store_is_unreachable(nodes: Nodes) -> None:
     for node, peers in ((1, (2, 3)), (2, (1,))):
         nodes.contexts[node].heard_nodes = [
             Heard(Peer(peer, "a"), 1, up=True, acting=False, silent=False) for peer in peers
@@ -197,7 +197,7 @@ async def test_node_that_hears_most_others_seldom_asks_for_keys_while_the_databa
 
 
 async def test_node_ignores_keys_whose_private_part_is_missing(nodes: Nodes) -> None:
-    """The certificates of the authorities are not secret, so an evicted machine can send them with other keys."""
+    """The CA certificates are not secret, so an evicted machine can send them with other keys."""
     nodes.off = {3}
     await nodes.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     await nodes.world.put((keys.KEY_ROTATION, KeyRotation(number=2)))
@@ -212,8 +212,8 @@ async def test_node_ignores_keys_whose_private_part_is_missing(nodes: Nodes) -> 
     assert key_files.read_keys(nodes.directories[3]) == honest
 
 
-async def test_replacement_that_only_the_database_calls_complete_begins_again(nodes: Nodes) -> None:
-    """An evicted machine can write to the database until all nodes refuse its keys."""
+async def test_replacement_that_only_the_store_calls_complete_begins_again(nodes: Nodes) -> None:
+    """An evicted machine can write to the store until all nodes refuse its keys."""
     await nodes.world.put((keys.KEY_ROTATION, KeyRotation(number=2, step="done")))
     await nodes.parts[1].check(store_unresponsive=False)
     await nodes.world.put((keys.HISTORY_PRUNE_POINT, FIRST))
@@ -230,7 +230,7 @@ async def test_node_accepts_its_eviction_only_if_most_other_nodes_report_it(node
     assert nodes.evicted_nodes == [3]
 
 
-async def test_node_warns_before_the_authorities_expire_until_their_keys_are_replaced(
+async def test_node_warns_before_the_cas_expire_until_their_keys_are_replaced(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with faces_world(tmp_path / "world") as world:
@@ -248,8 +248,8 @@ async def test_node_warns_before_the_authorities_expire_until_their_keys_are_rep
         assert certificate.problem is None
 
 
-async def test_both_authorities_are_replaced_even_if_every_service_crashes_after_each_step(nodes: Nodes) -> None:
-    """An evicted machine still has the old keys of both authorities."""
+async def test_both_cas_are_replaced_even_if_every_daemon_crashes_after_each_step(nodes: Nodes) -> None:
+    """An evicted machine still has the old keys of both CAs."""
     stolen = [
         pki.load_ca(nodes.directories[3], *files)
         for files in (

@@ -1,4 +1,4 @@
-"""A temporary member that cannot be started: what is logged, and that it is tried again at once."""
+"""A temporary member that cannot be started: what is logged, and that it is retried immediately."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ OTHER = NodeSpec(node=2, name="n2", fabric_address="127.0.0.2")
 
 
 def lists(monkeypatch: pytest.MonkeyPatch, *members: Member) -> None:
-    """This node's member of the database gives that list."""
+    """This node's etcd member returns that list."""
 
     async def answer(*_: object) -> tuple[Member, ...]:
         return members
@@ -39,11 +39,11 @@ async def test_only_a_temporary_member_that_was_started_is_logged_as_started(
 async def test_an_error_at_the_start_does_not_count_as_a_running_member(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It was waited for as if it ran, for a minute in which the database had no leader."""
+    """It was waited for as if it ran, for a minute in which the store had no leader."""
     lists(monkeypatch, *(Member(id=n, name=f"n{n}", peerURLs=(f"https://127.0.0.{n}:1",)) for n in (1, 2)))
     node = SmallNode(tmp_path)
     temporary_member = TemporaryMemberRunner(node.context)
-    with pytest.raises(FileNotFoundError):  # there is no authority that could sign its certificate
+    with pytest.raises(FileNotFoundError):  # there is no CA that could sign its certificate
         await temporary_member.start(OTHER)
     assert temporary_member.replaced_node is None
     assert not temporary_member.is_stopped, "what was made for it must be removed first"

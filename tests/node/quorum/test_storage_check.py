@@ -1,4 +1,4 @@
-"""What a node says about a disk or folder before it becomes a quorum storage."""
+"""What a node says about a disk or directory before it becomes a quorum storage."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The process that controls the quorum storage, with a real folder and without a real database member."""
+"""The process that controls the quorum storage, with a real directory and without a real etcd member."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def order(directory: Path, *, known: bool) -> StorageOrder:
 
 
 async def used_storage(tmp_path: Path) -> tuple[Path, FilePaths]:
-    """Return a storage that another node has given up, and the folders of a node."""
+    """Return a storage that another node has given up, and the directories of a node."""
     directory, file_paths = tmp_path / "storage", FilePaths(tmp_path / "node")
     for made in (directory, file_paths.quorum_socket.parent, file_paths.quorum_seen.parent):
         made.mkdir(parents=True, exist_ok=True)
@@ -73,7 +73,7 @@ async def running(file_paths: FilePaths, first: StorageOrder) -> AsyncIterator[S
 async def test_older_storage_is_refused_only_if_the_cluster_has_a_member_there(
     tmp_path: Path, known: bool, code: str
 ) -> None:
-    """A new folder was once refused if it had the name of a quorum storage that the cluster had given up."""
+    """A new directory was once refused if it had the name of a quorum storage that the cluster had given up."""
     directory, file_paths = await used_storage(tmp_path)
     file_paths.quorum_seen.write_bytes(encode(StorageState(path=str(directory), term=3, index=900)))
     async with running(file_paths, order(directory, known=known)) as node:
@@ -90,7 +90,7 @@ async def test_node_that_controls_a_storage_without_the_data_of_the_member_says_
         assert not (await node.until(lambda status: not status.code)).lacks_data
 
 
-async def test_new_authorities_restart_the_member_while_the_node_keeps_the_storage(tmp_path: Path) -> None:
+async def test_new_cas_restart_the_member_while_the_node_keeps_the_storage(tmp_path: Path) -> None:
     directory, file_paths = await used_storage(tmp_path)
     (directory / "member/a1").mkdir()
     first = replace(order(directory, known=True), member="a1", argv=("sleep", "600"), authorities="old")

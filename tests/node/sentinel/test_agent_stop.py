@@ -32,7 +32,7 @@ esac
 
 
 class Node:
-    """The holdings of a node whose resource r has changed more than processes."""
+    """The handles of a node whose resource r has changed more than processes."""
 
     def __init__(self, directory: Path) -> None:
         self.directory, self.paths = directory, FilePaths(directory)
@@ -59,7 +59,7 @@ class Node:
         return handle < 0
 
     def attempt(self) -> bool:
-        """Let one attempt run to its end. Return True if the holding has ended."""
+        """Let one attempt run to its end. Return True if the handle is gone."""
         until("an attempt begins", lambda: not self.has_ended() and bool(self.agents.children.running()))
         until("the attempt ends", lambda: self.agents.has_stopped("r") or not self.agents.children.running(), 60.0)
         return self.agents.has_stopped("r") and self.has_ended()

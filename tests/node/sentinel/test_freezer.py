@@ -1,4 +1,4 @@
-"""The order in which the sentinel freezes, ends and thaws. Plain files stand for the control group here.
+"""The order in which the sentinel freezes, kills and thaws. Plain files stand for the cgroup here.
 
 `tests/lab/test_silent_networks.py` shows the same with the kernel.
 """

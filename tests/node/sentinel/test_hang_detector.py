@@ -1,4 +1,4 @@
-"""When the service process counts as hanging: after too long a silence, or without any progress after its start."""
+"""When the daemon process counts as hanging: after too long a silence, or without any progress after its start."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ def watch() -> HangDetector:
     return made
 
 
-def test_service_without_any_progress_hangs_after_the_start_limit(watch: HangDetector) -> None:
+def test_daemon_without_any_progress_hangs_after_the_start_timeout(watch: HangDetector) -> None:
     watch.record_cpu_wait(0.0, 10.5)
     assert watch.deadline() == 10.0 + DAEMON_START_TIMEOUT_S
     assert watch.detect_hang(10.0 + DAEMON_START_TIMEOUT_S - 0.1) is None
     assert watch.detect_hang(10.0 + DAEMON_START_TIMEOUT_S) == DAEMON_START_TIMEOUT_S
 
 
-def test_hang_limit_applies_after_the_first_progress_of_the_service(watch: HangDetector) -> None:
+def test_hang_timeout_applies_after_the_first_progress_of_the_daemon(watch: HangDetector) -> None:
     watch.on_progress(11.0)
     watch.on_progress(11.5)
     watch.record_cpu_wait(0.0, 11.9)
@@ -35,7 +35,7 @@ def test_hang_limit_applies_after_the_first_progress_of_the_service(watch: HangD
     assert watch.detect_hang(12.6) == pytest.approx(1.1)
 
 
-def test_hang_is_reported_once_for_each_service_process(watch: HangDetector) -> None:
+def test_hang_is_reported_once_for_each_daemon_process(watch: HangDetector) -> None:
     watch.on_progress(11.0)
     assert watch.detect_hang(13.0) is not None
     assert watch.detect_hang(14.0) is None
@@ -44,7 +44,7 @@ def test_hang_is_reported_once_for_each_service_process(watch: HangDetector) -> 
     assert watch.detect_hang(15.0 + DAEMON_START_TIMEOUT_S) is not None
 
 
-def test_service_that_has_ended_does_not_count_as_hanging(watch: HangDetector) -> None:
+def test_daemon_that_has_exited_does_not_count_as_hanging(watch: HangDetector) -> None:
     watch.stop_watching()
     assert watch.detect_hang(1000.0) is None
     watch.on_progress(1001.0)  # the last message of a process that has ended
@@ -58,7 +58,7 @@ def test_silence_is_measured_again_from_the_start_after_the_sentinel_was_frozen(
     assert watch.detect_hang(21.0) is not None
 
 
-def test_cpu_wait_is_measured_only_for_a_silent_service(watch: HangDetector) -> None:
+def test_cpu_wait_is_measured_only_for_an_unresponsive_daemon(watch: HangDetector) -> None:
     watch.on_progress(11.0)
     assert watch.deadline() == 11.0 + CPU_WAIT_CHECK_FRACTION
     assert not watch.needs_cpu_wait(11.0 + CPU_WAIT_CHECK_FRACTION / 2)
@@ -86,7 +86,7 @@ def test_waiting_for_a_cpu_counts_after_its_limit(watch: HangDetector) -> None:
     assert watch.detect_hang(12.0 + MAX_CPU_WAIT_S) == 1.0 + MAX_CPU_WAIT_S
 
 
-def test_service_that_does_not_wait_for_a_cpu_hangs_after_the_hang_limit(watch: HangDetector) -> None:
+def test_daemon_that_does_not_wait_for_a_cpu_hangs_after_the_hang_timeout(watch: HangDetector) -> None:
     watch.on_progress(11.0)
     watch.record_cpu_wait(7.0, 11.25)
     watch.record_cpu_wait(7.0, 11.9)

@@ -21,7 +21,7 @@ DELAY_S = 0.0002
 
 @dataclass
 class Exchange:
-    """Three sentinels that share a clock and two networks. Node 1 is the coordinator, and no service runs."""
+    """Three sentinels that share a clock and two networks. Node 1 is the coordinator, and no daemon runs."""
 
     timings: Timings
     carries: Callable[[Frame, int, float], Frame | None] = lambda frame, to, now: frame
@@ -120,8 +120,8 @@ def test_other_nodes_send_half_an_interval_after_the_coordinator_without_a_long_
         assert heard[node][-1] - max(at for at in heard[1] if at < heard[node][-1]) == pytest.approx(0.05, abs=0.001)
 
 
-def test_missing_acknowledgement_comes_at_once_with_the_next_heartbeat() -> None:
-    """So one lost heartbeat causes no read of the database."""
+def test_missing_acknowledgement_comes_immediately_with_the_next_heartbeat() -> None:
+    """So one lost heartbeat causes no read of the store."""
     exchange = Exchange(PROFILES["default"])
     exchange.run(10)
     lost_until = exchange.now + 0.1
@@ -134,7 +134,7 @@ def test_missing_acknowledgement_comes_at_once_with_the_next_heartbeat() -> None
     assert exchange.acknowledgements() == 0
 
 
-def test_service_is_told_when_acknowledgements_are_missing_and_when_they_come_again() -> None:
+def test_daemon_is_notified_when_acknowledgements_are_missing_and_when_they_resume() -> None:
     exchange = Exchange(PROFILES["default"])
     exchange.run(10)
     exchange.carries = lambda frame, to, now: None if to == 2 else frame
@@ -150,7 +150,7 @@ def test_service_is_told_when_acknowledgements_are_missing_and_when_they_come_ag
 
 @pytest.mark.parametrize("previous", [1, 2])
 def test_node_of_the_previous_release_still_gets_and_sends_acknowledgements(previous: int) -> None:
-    """The former release neither reads nor writes the two bits."""
+    """The previous release neither reads nor writes the two bits."""
 
     def without_bits(frame: Frame, to: int, now: float) -> Frame:
         del now
@@ -231,7 +231,7 @@ def test_loss_of_a_resting_path_is_noticed_and_sooner_if_the_coordinator_is_affe
     assert lost_paths(exchange, 2) == set()
 
 
-def test_new_coordinator_hears_a_resting_peer_at_once_although_the_peer_has_no_new_order() -> None:
+def test_new_coordinator_immediately_hears_a_resting_peer_that_has_no_new_order() -> None:
     exchange = resting(2, 3)
     loop = exchange.loops[2]
     assert 3 in loop.resting

@@ -65,8 +65,10 @@ def test_a_heartbeat_arrives_on_the_network_it_was_sent_over(selector: selectors
     assert one.sockets.peers() == {2: ("a", "b")}
 
 
-def test_each_question_gets_one_answer_at_the_address_that_sent_it(selector: selectors.BaseSelector, port: int) -> None:
-    """A copy of a machine has other addresses. It can show that it runs only if its datagrams are answered."""
+def test_each_request_gets_one_response_at_the_address_that_sent_it(
+    selector: selectors.BaseSelector, port: int
+) -> None:
+    """A copy of a machine has other addresses. It can show that it runs only if its datagrams get responses."""
     one = Node(1, port, selector)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as copy:
         copy.bind(("127.88.40.9", port))
@@ -84,10 +86,10 @@ def test_each_question_gets_one_answer_at_the_address_that_sent_it(selector: sel
 
         asks(77)
         one.sockets.send(2, "a", answer(77, 0, 1))  # a normal heartbeat
-        one.sockets.send(2, "a", answer(66, 1, 2))  # the answer to another machine
+        one.sockets.send(2, "a", answer(66, 1, 2))  # the response to another machine
         asks(77)
         one.sockets.send(2, "a", answer(77, 1, 3))
-        one.sockets.send(2, "a", answer(77, 1, 4))  # no question is open
+        one.sockets.send(2, "a", answer(77, 1, 4))  # no request is pending
         assert decode_frame(copy.recv(MAX_FRAME_BYTES), KEY) == answer(77, 1, 3)
         copy.setblocking(False)
         with pytest.raises(BlockingIOError):
@@ -95,7 +97,7 @@ def test_each_question_gets_one_answer_at_the_address_that_sent_it(selector: sel
 
 
 def test_machine_with_a_permit_gets_its_own_bytes_back(selector: selectors.BaseSelector, port: int) -> None:
-    """So a machine without a heartbeat key finds out if its packets arrive. Nobody else gets an answer."""
+    """So a machine without a heartbeat key detects if its packets arrive. Nobody else gets a response."""
     one, own = Node(1, port, selector), bytes(range(ECHO_PAYLOAD_BYTES))
     permit, foreign = (create_permit(b"r" * NONCE_BYTES, key) for key in (KEY, b"x" * 32))
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as machine:

@@ -1,4 +1,4 @@
-"""The sentinel executes another program in its own process, and a copy of it goes on meanwhile."""
+"""The sentinel executes another program in its own process, and a copy of it keeps running meanwhile."""
 
 from __future__ import annotations
 

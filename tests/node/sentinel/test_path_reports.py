@@ -36,7 +36,7 @@ def test_the_last_heartbeats_of_a_lost_path_are_logged(length: int, capsys: pyte
     assert re.findall(r"number (\d+) \d+ ms ago", line) == [str(serial) for serial in range(31 - length, 31)]
 
 
-def test_service_learns_whose_services_make_no_progress() -> None:
+def test_daemon_learns_whose_daemons_make_no_progress() -> None:
     links = PeerMonitor(PeerTimings(DEFAULT_TIMINGS.pace))
     for node, age_ms in ((2, 500), (3, 60_000)):
         links.record_heartbeat(Heartbeat(Peer(node, "a"), 1, 1.0, 1, service_age_ms=age_ms), "a", 7, 1.0)

@@ -64,7 +64,7 @@ def capabilities(pid: int, kind: str) -> set[int]:
     return {number for number in range(64) if bits >> number & 1}
 
 
-def test_database_process_can_use_low_ports_but_has_no_other_capability(node: Node) -> None:
+def test_etcd_process_can_use_low_ports_but_has_no_other_capability(node: Node) -> None:
     etcd = node.process("etcd")
     everything = capabilities(os.getpid(), "CapBnd")
     for kind in ("CapBnd", "CapPrm", "CapEff"):
@@ -72,7 +72,7 @@ def test_database_process_can_use_low_ports_but_has_no_other_capability(node: No
     assert status(etcd)["NoNewPrivs"] == "1"
 
 
-def test_database_process_can_write_only_its_data_directory(node: Node) -> None:
+def test_etcd_process_can_write_only_its_data_directory(node: Node) -> None:
     etcd = node.process("etcd")
     lines = [line.split() for line in Path(f"/proc/{etcd}/mountinfo").read_text().splitlines()]
     writable = [fields[4] for fields in lines if "rw" in fields[5].split(",")]
@@ -83,7 +83,7 @@ def test_database_process_can_write_only_its_data_directory(node: Node) -> None:
     assert "more rights than it needs" not in (node.file_paths.log / "etcd.log").read_text()
 
 
-def test_service_process_lacks_the_capabilities_that_it_does_not_need(node: Node) -> None:
+def test_daemon_process_lacks_the_capabilities_that_it_does_not_need(node: Node) -> None:
     everything = capabilities(os.getpid(), "CapBnd")
     assert capabilities(node.process("quorate.node.daemon.main"), "CapBnd") == everything - UNNEEDED_CAPABILITIES
 
@@ -108,14 +108,14 @@ def output_of(root: Path, name: str, *command: str) -> str:
 @pytest.mark.parametrize(
     ("name", "data"), [("etcd", "var/lib/quorate/store"), ("temporary-member", "run/quorate/temporary-member")]
 )
-def test_database_process_can_read_its_keys_and_write_its_data(tmp_path: Path, name: str, data: str) -> None:
+def test_etcd_process_can_read_its_keys_and_write_its_data(tmp_path: Path, name: str, data: str) -> None:
     script = f"cat {tmp_path}/var/lib/quorate/pki/node-ca.pem && touch {tmp_path}/{data}/written"
     assert output_of(tmp_path, name, "/bin/sh", "-c", script) == "authority"
     assert (tmp_path / data / "written").exists()
 
 
-def test_database_with_files_elsewhere_starts_and_logs_that_it_sees_all_files(tmp_path: Path) -> None:
-    """If a file cannot be made visible, the database of the node must start nevertheless."""
+def test_etcd_with_files_elsewhere_starts_and_logs_that_it_sees_all_files(tmp_path: Path) -> None:
+    """If a file cannot be made visible, the etcd member of the node must start nevertheless."""
     elsewhere = tmp_path / "elsewhere"
     elsewhere.write_text("found")
     output = output_of(tmp_path / "node", "etcd", "/bin/cat", str(elsewhere))
@@ -137,7 +137,7 @@ print(json.dumps([0 in ids, resource.getrlimit(resource.RLIMIT_DATA)[1], score, 
 
 @pytest.mark.parametrize("mode", [0o755, 0o700], ids=["open_folder", "closed_folder"])
 def test_console_is_not_root_has_limited_memory_and_ends_with_the_sentinel(mode: int, tmp_path: Path) -> None:
-    """No package has made a user for it here. In the closed folder, its code lies as if it were installed in /root."""
+    """No package has created a user for it here. In the closed directory, its code lies as if installed in /root."""
     with tempfile.TemporaryDirectory() as home:
         code = Path(home, "code")
         code.mkdir()

@@ -67,7 +67,7 @@ def family(tmp_path: Path) -> Iterator[Family]:
     made.close()
 
 
-def test_child_process_starts_at_once_and_its_output_goes_to_its_log(family: Family, tmp_path: Path) -> None:
+def test_child_process_starts_immediately_and_its_output_goes_to_its_log(family: Family, tmp_path: Path) -> None:
     family.keep("talker", (sys.executable, "-c", "import sys; print('out'); print('bad', file=sys.stderr)"))
     family.wait_ended(1)
     assert sorted((tmp_path / "log" / "talker.log").read_text().split()) == ["bad", "out"]
@@ -75,7 +75,7 @@ def test_child_process_starts_at_once_and_its_output_goes_to_its_log(family: Fam
 
 
 @pytest.mark.parametrize(("name", "slack_ns"), [("etcd", "1000000"), ("host-shared", "50000")])
-def test_only_the_database_gets_a_long_timer_slack(family: Family, tmp_path: Path, name: str, slack_ns: str) -> None:
+def test_only_etcd_gets_a_long_timer_slack(family: Family, tmp_path: Path, name: str, slack_ns: str) -> None:
     family.keep(name, ("/bin/cat", "/proc/self/timerslack_ns"))
     family.wait_ended(1)
     assert (tmp_path / "log" / f"{name}.log").read_text().strip() == slack_ns
@@ -110,7 +110,7 @@ def test_first_restart_is_immediate_and_each_later_restart_waits_longer(family: 
     family.wait_ended(12)
 
 
-def test_child_process_that_ran_long_enough_is_restarted_at_once_again(family: Family) -> None:
+def test_child_process_that_ran_long_enough_is_restarted_immediately_again(family: Family) -> None:
     family.keep("weak", ENDS)
     for run_number in range(1, 5):
         family.wait_ended(run_number)

@@ -1,4 +1,4 @@
-"""The messages between sentinel and service: their encoding, and the refusal of invalid lines."""
+"""The messages between sentinel and daemon: their encoding, and the refusal of invalid lines."""
 
 from __future__ import annotations
 

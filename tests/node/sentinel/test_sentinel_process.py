@@ -44,7 +44,7 @@ def nodes() -> Iterator[list[Node]]:
 
 
 def make_node(nodes: list[Node], b: str = "") -> Node:
-    """Make a node with a cluster and a folder of its own, and perhaps with a network b. It does not run yet."""
+    """Create a node with its own cluster and directory, and perhaps with a network b. It does not run yet."""
     if nodes:
         nodes[-1].close()
     directory = Path(tempfile.mkdtemp(prefix="q"))  # a socket's path has at most 107 bytes; pytest's are longer
@@ -102,8 +102,8 @@ def test_killed_sentinel_leaves_no_process_and_the_node_can_start_again(running:
     running.form(status.epoch + 1)
 
 
-def test_killed_service_is_restarted_and_coordinates_the_cluster_again(running: Node) -> None:
-    """The node may have to form the cluster again: a new service needs about the time of a lease to start."""
+def test_killed_daemon_is_restarted_and_coordinates_the_cluster_again(running: Node) -> None:
+    """The node may have to form the cluster again: a new daemon needs about the time of a lease to start."""
     previous = running.process("quorate.node.daemon.main")
     store = running.process("etcd")
     os.kill(previous, signal.SIGKILL)
@@ -114,7 +114,7 @@ def test_killed_service_is_restarted_and_coordinates_the_cluster_again(running: 
 
 
 @pytest.mark.conformance("RM-01")
-def test_service_continues_when_the_resource_host_is_killed(running: Node) -> None:
+def test_daemon_continues_when_the_resource_host_is_killed(running: Node) -> None:
     service, previous = running.process("quorate.node.daemon.main"), running.process("quorate.resource_host")
     assert service != previous
     os.kill(previous, signal.SIGKILL)
@@ -127,7 +127,7 @@ def test_service_continues_when_the_resource_host_is_killed(running: Node) -> No
     assert running.process("quorate.node.daemon.main") == service
 
 
-def test_killed_database_member_is_restarted(running: Node) -> None:
+def test_killed_etcd_member_is_restarted(running: Node) -> None:
     previous = running.process("etcd")
     os.kill(previous, signal.SIGKILL)
     running.until(lambda: any("etcd" in command for pid, command in running.processes().items() if pid != previous))
@@ -136,7 +136,7 @@ def test_killed_database_member_is_restarted(running: Node) -> None:
 
 
 def priorities_of(node: Node) -> list[tuple[int, int]]:
-    """Return the scheduling policy and the nice value of the sentinel and the service."""
+    """Return the scheduling policy and the nice value of the sentinel and the daemon."""
     assert node.sentinel is not None
     pids = node.sentinel.pid, node.process("quorate.node.daemon.main")
     return [(os.sched_getscheduler(pid), os.getpriority(os.PRIO_PROCESS, pid)) for pid in pids]

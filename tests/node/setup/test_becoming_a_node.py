@@ -66,7 +66,7 @@ def refused(work: Callable[[], object]) -> set[str]:
     return {problem.code for problem in caught.value.problems}
 
 
-def test_cluster_create_writes_identity_replica_settings_and_private_keys(tmp_path: Path) -> None:
+def test_cluster_create_writes_identity_saved_cluster_settings_and_private_keys(tmp_path: Path) -> None:
     file_paths = FilePaths(tmp_path / "machine")
     replica, warnings = create_cluster(file_paths, new_cluster(ports={"api": 7500}))
     assert not warnings
@@ -297,7 +297,7 @@ async def test_machine_joins_a_cluster_with_a_token_that_works_only_once(running
     assert "token_refused" in await running.refused(joining(word, node_name="node5"), machine="another")
 
 
-async def test_repeated_join_after_a_lost_answer_gets_the_same_node_number(running: RunningNode) -> None:
+async def test_repeated_join_after_a_lost_response_gets_the_same_node_number(running: RunningNode) -> None:
     word = await running.token()
 
     def loses_the_answer(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
@@ -370,7 +370,7 @@ async def test_join_is_refused_if_the_server_does_not_match_the_token(running: R
     assert sorted(running.world.view.nodes) == [1, 2, 3]
 
 
-async def test_machine_asks_nobody_to_join_if_one_node_has_another_certificate_authority(running: RunningNode) -> None:
+async def test_machine_sends_no_join_request_if_one_node_has_another_ca(running: RunningNode) -> None:
     """After an eviction, a token still has the address of the evicted node, which would get the secret of the token."""
     token = decode_token(await running.token())
     async with faces_world(running.root / "evicted") as evicted:

@@ -19,7 +19,7 @@ from quorate.node.setup.force_quorum_plan import plan_forcing
 
 @pytest.fixture
 def file_paths(tmp_path: Path) -> FilePaths:
-    """The first of two nodes that vote, with its copy of the database."""
+    """The first of two nodes that vote, with its copy of the cluster database."""
     made = FilePaths(tmp_path)
     nodes = tuple(
         NodeSpec(node=number, name=f"n{number}", addresses={"a": address}, fabric_address=address, votes=1)

@@ -1,4 +1,4 @@
-"""The service fills an empty database only at the first start of the cluster."""
+"""The daemon fills an empty store only at the first start of the cluster."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ async def first_log_line(node: SmallNode, capsys: pytest.CaptureFixture[str]) ->
     return log_line
 
 
-async def test_first_start_writes_the_first_content_into_an_empty_database(node: SmallNode) -> None:
+async def test_first_start_writes_the_first_content_into_an_empty_store(node: SmallNode) -> None:
     await Watcher(node.context, node.decisions, ()).initialize_store()
     assert await schema(node) is not None
 
@@ -73,10 +73,10 @@ async def test_first_content_has_the_networks_that_were_named_at_creation(node: 
     assert not discover_networks(view).networks
 
 
-async def test_database_that_is_empty_at_a_later_start_is_reported_and_not_filled(
+async def test_store_that_is_empty_at_a_later_start_is_reported_and_not_filled(
     node: SmallNode, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """The data folder was emptied, or is of another cluster. New content would hide that all groups are lost."""
+    """The data directory was emptied, or is of another cluster. New content would hide the loss of all groups."""
     cluster_formed = node.context.file_paths.cluster_formed
     cluster_formed.parent.mkdir(parents=True)
     cluster_formed.write_text(node.context.identity.cluster_id)
@@ -85,7 +85,7 @@ async def test_database_that_is_empty_at_a_later_start_is_reported_and_not_fille
     assert await schema(node) is None
 
 
-async def test_node_does_not_read_a_database_of_another_release(
+async def test_node_does_not_read_a_store_of_another_release(
     node: SmallNode, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Fields with other names would get their defaults, so a setting of the administrator would have no effect."""

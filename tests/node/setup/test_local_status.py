@@ -89,7 +89,7 @@ def test_clean_up_archives_all_state_of_a_stopped_node_and_deletes_nothing(file_
 def test_state_directory_that_cannot_be_renamed_is_archived_inside_itself(
     file_paths: FilePaths, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """For example, the state folder is a mount point. The identity file is moved first."""
+    """For example, the state directory is a mount point. The identity file is moved first."""
     become_a_node(file_paths)
     monkeypatch.setattr(Path, "is_mount", lambda _: True)
     real = Path.rename

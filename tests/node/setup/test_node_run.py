@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from user_folders import files_below
+from user_directories import files_below
 
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.node.config.identity import SavedCluster, save_cluster
@@ -49,7 +49,7 @@ def test_start_reports_all_wrong_settings_together(file_paths: FilePaths) -> Non
 
 
 @pytest.mark.parametrize("name", ["identity.json", "replica.json"])
-def test_start_names_a_damaged_identity_or_replica_file(file_paths: FilePaths, name: str) -> None:
+def test_start_names_a_corrupt_identity_or_saved_cluster_file(file_paths: FilePaths, name: str) -> None:
     path = file_paths.state / name
     path.write_bytes(path.read_bytes()[:-20])
     assert name in refused(file_paths)
@@ -102,7 +102,7 @@ def test_start_outside_a_cluster_names_the_commands_to_create_or_join_one(tmp_pa
 
 @pytest.mark.etcd
 def test_start_loads_no_python_module_from_the_working_directory(file_paths: FilePaths, tmp_path: Path) -> None:
-    """For example, root runs the command in the home folder of another user."""
+    """For example, root runs the command in the home directory of another user."""
     working = tmp_path / "home"
     working.mkdir()
     (working / "tomllib.py").write_text("raise SystemExit('somebody else was here')")

@@ -34,7 +34,7 @@ OPS = NewAlertReceiver(name="ops", mode="webhook", secrets={"url": "https://chat
 
 
 class PartlySilentSender(MemoryAlertSender):
-    """Sends in memory, but the receiver `slow` takes the message and never answers."""
+    """Sends in memory, but the receiver `slow` takes the message and never responds."""
 
     waiting: int = 0
 
@@ -88,7 +88,7 @@ async def test_problem_is_recorded_sent_and_its_result_recorded(tmp_path: Path) 
         assert [one.result for one in list_alerts(world).alerts[0].deliveries] == ["sent"]
 
 
-async def test_receiver_that_never_answers_delays_nobody_else(tmp_path: Path) -> None:
+async def test_receiver_that_never_responds_delays_nobody_else(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world:
         for name in ("ops", "slow"):
             made = NewAlertReceiver(name=name, mode="webhook", target="https://chat.example.org/7")

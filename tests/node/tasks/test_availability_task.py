@@ -27,7 +27,7 @@ NEW_YEAR_S = datetime(2027, 1, 1, tzinfo=UTC).timestamp()
 
 
 class Follower:
-    """The task of a node, which sees each change of the replica."""
+    """The task of a node, which sees each change of the cache."""
 
     def __init__(self, world: NodeInMemory, *, leads: bool = True) -> None:
         self.context = GivenContext(world.view, world.store)

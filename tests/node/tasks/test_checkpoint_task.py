@@ -161,10 +161,10 @@ async def test_node_that_no_longer_owns_the_group_saves_no_checkpoint(world: Nod
 
 @pytest.mark.conformance("CK-07")
 @pytest.mark.parametrize("secret", [False, True])
-async def test_secret_checkpoint_never_reaches_the_database_in_clear_text(
+async def test_secret_checkpoint_never_reaches_the_store_in_clear_text(
     world: NodeInMemory, tmp_path: Path, secret: bool
 ) -> None:
-    """The database is also the way to other nodes. An ordinary checkpoint shows that clear text is found there."""
+    """The store is also the way to other nodes. An ordinary checkpoint shows that clear text is found there."""
     path = tmp_path / "key"
     here = await owner(world, path, secret=secret)
     await here.bring_online(1)
@@ -301,7 +301,7 @@ async def test_withdrawn_or_replaced_command_to_come_online_is_not_sent(world: N
     assert [command.token for command, _ in here.given] == [2]
 
 
-async def test_without_database_a_resource_starts_only_under_the_same_assignment(
+async def test_without_store_a_resource_starts_only_under_the_same_assignment(
     world: NodeInMemory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(checkpoint_keeper, "RETRY_INTERVAL_S", 0.0)

@@ -110,7 +110,7 @@ def test_result_is_written_only_when_it_changes(recovery_ms: int, tries: str, wr
     assert Node(CheckSpec(name="c", recovery_ms=recovery_ms)).written(tries) == written
 
 
-def test_node_answers_the_failure_of_another_node_with_a_new_try_and_takes_that_back() -> None:
+def test_node_responds_to_a_failure_of_another_node_with_a_retry_and_takes_that_back() -> None:
     node = Node(CheckSpec(name="c"))
     assert node.written("++") == "p."
     node.judge.begin_attempt()
@@ -125,14 +125,14 @@ def test_node_answers_the_failure_of_another_node_with_a_new_try_and_takes_that_
     assert not node.judge.needs_recheck()
 
 
-def test_restart_of_the_service_does_not_end_a_failure() -> None:
+def test_restart_of_the_daemon_does_not_end_a_failure() -> None:
     node = Node(spec := CheckSpec(name="c"))
     assert node.written("---") == "..f"
     node.judge = CheckEvaluator(node.cluster.view, spec, 1, node.cluster.incarnation(1))
     assert node.written("-+") == ".r"
 
 
-async def test_task_reports_results_tries_at_once_if_asked_and_forgets_deleted_checks(tmp_path: Path) -> None:
+async def test_task_reports_results_checks_immediately_on_request_and_drops_deleted_checks(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world, asyncio.TaskGroup() as group:
         view, task = world.view, NodeCheckTask(GivenContext(world.view, world.store))
         other = next(node for node in view.authority.up() if node != 1)

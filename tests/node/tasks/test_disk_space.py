@@ -71,7 +71,7 @@ def test_directories_of_databases_and_of_disks_are_watched_but_not_those_of_serv
     assert found == {Path("/db"): "db", Path("/var/lib/redis/quorate"): "cache", Path("/disk"): "disk"}
 
 
-async def test_disk_that_hangs_gets_one_question_and_hides_no_other_disk(disk: Path) -> None:
+async def test_disk_that_hangs_gets_one_request_and_hides_no_other_disk(disk: Path) -> None:
     answers, questions = threading.Event(), list[bool]()
 
     class Hanging(PosixPath):

@@ -68,7 +68,7 @@ class World:
         await self.look()
 
     async def look(self) -> None:
-        """Bring the replica up to date."""
+        """Bring the cache up to date."""
         snapshot = await self.store.client("watch").read(prefixes=[""])
         self.view.apply(
             snapshot.position, [WatchEvent(item.key, item.value, item.mod_revision) for item in snapshot.items]
@@ -88,7 +88,7 @@ class World:
         return done
 
     async def run(self, steps: int, each: Callable[[int], Awaitable[None]] | None = None) -> None:
-        """Run the task for some steps of the service. `each` is called in each step, with the number of the step."""
+        """Run the task for some steps of the daemon. `each` is called in each step, with the number of the step."""
         numbers, enough = itertools.count(1), asyncio.Event()
 
         async def stepped() -> None:
@@ -125,7 +125,7 @@ async def test_successful_fencing_is_recorded_in_the_suspicion_and_in_the_histor
         assert made.agents.calls == [{"plug": "7", "port": "7", "nodename": "node3", "action": "off"}]
 
 
-async def test_fencing_proof_is_written_after_repeated_failures_of_the_database() -> None:
+async def test_fencing_proof_is_written_after_repeated_failures_of_the_store() -> None:
     """The node is off, so the device is not called again. Without the proof, groups would wait for an operator."""
     async with world(device("ipmi")) as made:
         client = made.store.client("keeper")
@@ -168,7 +168,7 @@ async def test_fencing_is_retried_and_no_proof_is_written_if_every_call_fails(
         assert "the cluster waits until its lease has expired" in logged(capsys)[-1]
 
 
-async def test_node_that_cleared_the_suspicion_is_not_fenced_although_the_replica_is_old() -> None:
+async def test_node_that_cleared_the_suspicion_is_not_fenced_although_the_cache_is_stale() -> None:
     async with world(device("ipmi")) as made:
         back = Put(keys.member_key(3), encode(MemberRecord(node=3, state="up", incarnation="3.a")))
         await made.store.client("node3").commit((), [back])
@@ -233,7 +233,7 @@ async def test_fencing_waits_for_the_end_of_the_lease_if_heartbeats_are_blocked(
 
 @pytest.mark.parametrize("sign", ["heartbeat", "request"])
 async def test_a_machine_that_has_just_booted_is_not_switched_off(sign: str) -> None:
-    """After a power cut of all nodes, the database still shows their old incarnations as up, and they are suspected."""
+    """After a power cut of all nodes, the store still shows their old incarnations as up, and they are suspected."""
     async with world(device("ipmi")) as made:
         if sign == "heartbeat":
             made.heard = (Heard(peer=Peer(3, ""), epoch=0, up=False, acting=False, silent=False),)

@@ -28,7 +28,7 @@ NOW = dt.datetime(2026, 12, 20, tzinfo=dt.UTC)
 
 
 class Follower:
-    """The task of a node, which sees each change of the replica. `now_s` is its clock."""
+    """The task of a node, which sees each change of the cache. `now_s` is its clock."""
 
     def __init__(self, world: NodeInMemory, *, leads: bool) -> None:
         self.world, self.now_s = world, 100.0

@@ -163,7 +163,7 @@ async def test_failed_message_is_repeated_only_while_it_is_true(node: Node) -> N
         assert await node.sends(40) == sent
 
 
-async def test_node_that_boots_alone_uses_its_local_copy_after_two_minutes(node: Node) -> None:
+async def test_node_that_boots_alone_uses_its_snapshot_after_two_minutes(node: Node) -> None:
     ops = node.world.view.alert_receivers["ops"].record
     await node.world.put(
         (keys.SPEC_ALERT_RECEIVER + "a", replace(ops, name="a"))

@@ -1,4 +1,4 @@
-"""A node reports a voter if the voter's heartbeats arrive and its database cannot be reached."""
+"""A node reports a voter if the voter's heartbeats arrive and its etcd member cannot be reached."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.node.tasks.peer_reachability import MAX_MISSED_ETCD_PROBES, MIN_CHECKS_PER_ETCD_PROBE, PeerReachabilityTask
 
 NOBODY = "http://127.0.0.1:9"
-"""Only root can listen on this port, so no process answers."""
+"""Only root can listen on this port, so no process responds."""
 
 
-async def test_node_with_heartbeats_but_an_unreachable_database_is_reported(tmp_path: Path) -> None:
+async def test_node_with_heartbeats_but_an_unreachable_etcd_member_is_reported(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world, EtcdClient([NOBODY]) as etcd_client:
         for node in (1, 2, 3):
             spec = replace(world.view.nodes[node].record, votes=1)

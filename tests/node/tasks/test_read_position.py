@@ -1,4 +1,4 @@
-"""A node saves how far it has read the database, and detects a database that continued from older data."""
+"""A node saves how far it has read the store, and detects a store that continued from older data."""
 
 from __future__ import annotations
 
@@ -24,15 +24,13 @@ READ = ReadPosition(generation=1, revision=100, formed=40)
     ids=["no forming since", "formed after what was read", "formed from older data", "put back",
          "older data before the forming", "another generation"],
 )  # fmt: skip
-def test_database_that_lacks_changes_that_a_node_has_read_is_detected(
+def test_store_that_lacks_changes_that_a_node_has_read_is_detected(
     generation: int, revision: int, formed: int, goes_on: bool
 ) -> None:
     assert READ.is_contained_in(generation, revision, formed) is goes_on
 
 
-async def test_new_service_compares_the_saved_read_position_with_the_database(
-    world: NodeInMemory, tmp_path: Path
-) -> None:
+async def test_new_daemon_compares_the_saved_read_position_with_the_store(world: NodeInMemory, tmp_path: Path) -> None:
     context = GivenContext(world.view, world.store, root=tmp_path / "node")
     path = context.file_paths.read_position
     path.parent.mkdir(parents=True)

@@ -40,7 +40,9 @@ class Node:
         (self.data / "global/pg_control").write_bytes((7).to_bytes(8, sys.byteorder))
         self.cluster.put(keys.SPEC_CLUSTER, ClusterSpec(id="test", name="test"))
         self.cluster.group()
-        self.cluster.resource("db", type="postgresql", stored_properties={"data_directory": str(self.data), "user": OWN_USER})
+        self.cluster.resource(
+            "db", type="postgresql", stored_properties={"data_directory": str(self.data), "user": OWN_USER}
+        )
         self.cluster.put(f"{keys.REPLICATION}db", ReplicationRecord(data="7#2"))
         self.context = GivenContext(self.cluster.view, root=directory)
         self.task = UnmanagedServerTask(self.context, sentinel)
@@ -131,7 +133,7 @@ async def test_redis_of_root_is_stopped_although_the_resource_has_another_user(n
         assert not lives(server.pid)
 
 
-async def test_node_that_boots_without_the_database_still_stops_the_server(node: Node, tmp_path: Path) -> None:
+async def test_node_that_boots_without_the_store_still_stops_the_server(node: Node, tmp_path: Path) -> None:
     await node.search(0)
     booted = UnmanagedServerTask(GivenContext(root=tmp_path), node.sentinel)
     with lookalike("postgres", node.data) as server:

@@ -21,7 +21,7 @@ def free_port() -> int:
         return int(sock.getsockname()[1])
 
 
-def test_only_a_machine_with_the_right_word_takes_part_and_sends_its_facts() -> None:
+def test_only_a_machine_with_the_right_token_takes_part_and_sends_its_facts() -> None:
     async def meet() -> None:
         shown: asyncio.Future[str] = asyncio.get_running_loop().create_future()
         host_name = socket.gethostname()
@@ -42,7 +42,7 @@ def test_only_a_machine_with_the_right_word_takes_part_and_sends_its_facts() -> 
     asyncio.run(meet())
 
 
-async def test_stranger_is_sent_away_after_its_first_bytes_and_cannot_fill_the_memory(
+async def test_unauthenticated_client_is_dropped_after_first_bytes_and_cannot_fill_memory(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(rendezvous, "HELLO_TIMEOUT_S", 3600.0)

@@ -1,4 +1,4 @@
-"""Real packets between two addresses of this machine: what arrives, what is blocked, and who gets an answer."""
+"""Real packets between two addresses of this machine: what arrives, what is blocked, and who gets a response."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A lock that one machine holds in a shared folder keeps another machine out, and the trial leaves nothing behind."""
+"""A lock that one machine holds in a shared directory keeps another machine out, and the trial leaves nothing."""
 
 from __future__ import annotations
 

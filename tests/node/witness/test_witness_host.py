@@ -191,7 +191,7 @@ async def test_running_witness_host_empties_the_log_of_its_member_if_it_is_too_l
 
 
 async def reported(root: Path, directory: WitnessDirectory) -> Problem | None:
-    """Return the warning of a node about the certificate of this witness host, as soon as the host answers."""
+    """Return the warning of a node about the certificate of this witness host, as soon as the host responds."""
     witness = QuorumSpec(kind="witness", path=f"{HERE}:{directory.read_record().peer_port}")
     async with asyncio.timeout(TIMEOUT_S):
         while True:
@@ -342,7 +342,7 @@ async def test_a_witness_leaves_when_most_nodes_count_no_vote_of_it(tmp_path: Pa
 
 
 @pytest.mark.parametrize(("second", "leaves"), [("https://other:1", True), (None, False)])
-async def test_own_member_that_lists_itself_counts_only_if_too_few_nodes_answer(
+async def test_own_member_that_lists_itself_counts_only_if_too_few_nodes_respond(
     tmp_path: Path, second: str | None, *, leaves: bool
 ) -> None:
     """A removed member can end before it learns of its removal. It runs for a moment after each of its restarts."""
@@ -357,7 +357,7 @@ async def test_own_member_that_lists_itself_counts_only_if_too_few_nodes_answer(
     assert directory.path.exists() != leaves
 
 
-async def test_witness_leaves_only_by_force_if_too_few_nodes_answer(tmp_path: Path) -> None:
+async def test_witness_leaves_only_by_force_if_too_few_nodes_respond(tmp_path: Path) -> None:
     directory = joined(tmp_path)
     async with nodes_that_list(directory, "https://other:1", None):
         code, what = await refusal(tmp_path, "alpha")

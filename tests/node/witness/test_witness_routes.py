@@ -1,4 +1,4 @@
-"""A witness host moves the route to a node if something else than this node answers at the node's address."""
+"""A witness host moves the route to a node if something other than this node responds at the node's address."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ ANSWER = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
 
 
 @pytest.mark.parametrize(("program", "moves"), [("node", False), ("foreign certificate", True), ("no tls", True)])
-def test_route_to_a_node_moves_unless_the_node_itself_answers(
+def test_route_to_a_node_moves_unless_the_node_itself_responds(
     cable: tuple[Namespace, Namespace], tmp_path: Path, program: str, moves: bool
 ) -> None:
     witness, neighbour = cable
     spec, own, foreign = node_spec(1), FilePaths(tmp_path / "own"), FilePaths(tmp_path / "foreign")
     make_pki(own)
-    make_pki(foreign)  # with another authority
+    make_pki(foreign)  # with another CA
     run("ip", "-n", witness.name, "addr", "add", f"{spec.fabric_address}/32", "dev", "lo")
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -2,5 +2,5 @@
 
 `rules` lists all rules that can be broken. To break another rule, write a subclass of the class that carries out the
 rule, and override one method. Name the subclass in a new member of `BrokenRule`.
-`tests/sim/test_broken_rules.py` then demands a seed or a story that shows the broken rule.
+`tests/sim/test_broken_rules.py` then demands a seed or a scenario that shows the broken rule.
 """

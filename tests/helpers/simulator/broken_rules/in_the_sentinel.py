@@ -13,7 +13,7 @@ from quorate.runtime.overriding import override
 
 
 class LeaseFromReceipt(Lease):
-    """Broken rule: a renewal of the lease counts from the moment when its answer arrives."""
+    """Broken rule: a renewal of the lease counts from the moment when its response arrives."""
 
     @override
     def renew(self, renewal: Renewal, now: float) -> tuple[LeaseEffect, ...]:
@@ -95,7 +95,7 @@ class ComparesClocks(PeerSessions):
 
 
 class FirstContactReplaces(PeerSessions):
-    """Broken rule: the first heartbeat of a session replaces the present session for good, without proof."""
+    """Broken rule: the first heartbeat of a session replaces the current session permanently, without proof."""
 
     def __init__(self, own: int) -> None:
         super().__init__(own)
@@ -136,7 +136,7 @@ class LosesLargePackets(SentinelLoop):
 
 
 class LeaseFromNextProgram(SentinelLoop):
-    """Broken rule: the next program of a sentinel begins a new lease, instead of continuing the former one."""
+    """Broken rule: the next program of a sentinel begins a new lease, instead of continuing the previous one."""
 
     @override
     def resume(self, state: LoopState, now: float) -> None:

@@ -16,8 +16,8 @@ from quorate.core.network.sessions import PeerSessions
 from quorate.model.base import LocalValue
 from quorate.node.daemon.decisions.loop import DaemonStateMachine
 from quorate.node.sentinel.loop import SentinelLoop
+from simulator.broken_rules import in_the_daemon as service
 from simulator.broken_rules import in_the_sentinel as sentinel
-from simulator.broken_rules import in_the_service as service
 from simulator.member_disk import MemberDisk
 
 
@@ -133,7 +133,7 @@ class BrokenRule(Enum):
     )
     CONFIRM_LIVING = (
         "10: an operator confirms that a node is off which is only cut off",
-        Parts(),  # no part of the node is broken: the story `scripts.confirmed_off` makes the mistake
+        Parts(),  # no part of the node is broken: the scenario `scripts.confirmed_off` makes the mistake
     )
     ADMIT_UNCOUNTED = (
         "11: a node that is being admitted is not counted",

@@ -1,4 +1,4 @@
-"""A twin of DRBD 8.4 and of the disk below it. Each write has its own block, so a disk is a set of numbers.
+"""A fake of DRBD 8.4 and of the disk below it. Each write has its own block, so a disk is a set of numbers.
 
 It follows drivers/block/drbd of Linux 6.1, with the habits that can lose writes. tests/lab/virtual shows each of them
 on the real kernel.
@@ -139,7 +139,7 @@ class FakeDevice(DrbdDevice):
             self.disk.part()
 
     def meet(self) -> None:
-        """Connect the two sides if both wait, and decide which one gets a copy."""
+        """Connect the two sides if both wait, and decide which one gets a resync."""
         peer = self.peer
         if not (self.connection == peer.connection == "WFConnection" and self.has_disk and peer.has_disk):
             return
@@ -183,7 +183,7 @@ class FakeDevice(DrbdDevice):
         return (False, losers[0]) if losers and any(map(self.peer.disk.ancestry.has, common)) else None
 
     def copy(self) -> None:
-        """Copy some blocks to the peer, or finish the copy."""
+        """Copy some blocks to the peer, or finish the resync."""
         if self.connection != "SyncSource" or not self.has_link:
             return
         source, target = self.disk, self.peer.disk

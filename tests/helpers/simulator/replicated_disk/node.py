@@ -96,7 +96,7 @@ class _AloneWithoutDisk(ReplicatedDisk):
 def disk_on(
     number: int, device: FakeDevice, values: object, broken: Broken | None = None, **properties: PropertyValue
 ) -> ReplicatedDisk:
-    """Return the resource of a node, with the twin instead of the kernel."""
+    """Return the resource of a node, with the fake instead of the kernel."""
     kinds = {
         Broken.NO_SEAL: _NoSeal,
         Broken.CONNECTS_AGAIN: _ConnectsAgain,
@@ -140,7 +140,7 @@ class Node:
         return mine and assignment.phase != "choose"
 
     async def reach_database(self) -> None:
-        """Let time pass, and fail if the database cannot be reached."""
+        """Let time pass, and fail if the store cannot be reached."""
         await Turn()
         if self.is_cut_off:
             raise NotStored("the database does not answer")

@@ -19,7 +19,7 @@ class AcceptedLoss:
         self._broken = broken
 
     def accept(self, records: Records, nodes: Mapping[int, Node], acknowledged: set[int]) -> None:
-        """Accept the loss for the present assignment, if all former primaries have certainly ended."""
+        """Accept the loss for the current assignment, if all previous primaries have certainly stopped."""
         now = records.assignment
         if now.phase != "choose" or now.number == self.number:
             return
@@ -32,7 +32,7 @@ class AcceptedLoss:
             return
         for node in previous:
             if not node.up:
-                node.ended = max(node.ended, now.number)  # its former incarnation never runs again
+                node.ended = max(node.ended, now.number)  # its previous incarnation never runs again
         self.number, self._changes = now.number, frozenset(acknowledged)
 
     def holds_for(self, number: int) -> bool:
@@ -53,7 +53,7 @@ class AcceptedLoss:
 class AcceptableLoss:
     """The setting `acceptable_loss=any`. The cluster goes on without missing replicas, and needs no proof for that.
 
-    Only two kinds of changes may be lost: those that no answering replica has, and those that a former primary
+    Only two kinds of changes may be lost: those that no responding replica has, and those that a previous primary
     acknowledges afterwards.
     """
 
@@ -63,13 +63,13 @@ class AcceptableLoss:
         self._choices: list[tuple[Assignment, frozenset[int]]] = []
 
     def chosen(self, assignment: Assignment, answering: Iterable[Node]) -> None:
-        """Remember which changes the answering replicas have. The database may write the assignment later, or never."""
+        """Remember which changes the responding replicas have. The store may write the assignment later, or never."""
         self._choices.append((assignment, frozenset(change.id for node in answering for change in node.disk.log)))
 
     def lost_with(self, assignment: Assignment, owner: Node, acknowledged: set[int]) -> set[int]:
         """Return the changes that are lost by an assignment that was just written.
 
-        Raises Broke if a replica that has answered has one of them. That holds only for the first loss: afterwards,
+        Raises Broke if a replica that has responded has one of them. That holds only for the first loss: afterwards,
         the replicas can have different histories, and only one of them can go on.
         """
         answered = next((changes for made, changes in self._choices if made is assignment), None)

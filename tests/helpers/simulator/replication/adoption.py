@@ -50,7 +50,7 @@ class AdoptingDatabase(ReplicatedDatabase):
         super()._event()
 
     def _decide(self) -> None:
-        """Stop the group, and name other data. The command refuses that while a former primary may run."""
+        """Stop the group, and name other data. The command refuses that while a previous primary may run."""
         records, node = self.records, self.chance.choice(list(self.nodes.values()))
         record = records.replication
         if not record.data:

@@ -2,12 +2,12 @@
 
 Each node has a replica with a log on its disk, and reads the records of the cluster late. A primary acknowledges a
 change as soon as enough replicas have it. Nodes lose power, networks are cut, messages and writes to the cluster
-database arrive late or without an answer, groups are moved, and disks are put back to an older copy. A node that was
+database arrive late or get no response, groups are moved, and disks are put back to an older copy. A node that was
 declared lost can still run a primary, which knows nothing of that. The rules of `core.replication` decide everything.
 Some runs have the setting `acceptable_loss=any`. With `has_policy`, the administrator chooses another durability.
 
 The same seed always gives the same run. The simulation picks one possible event at a time, and has no clock, so every
-waiting time may be over at once.
+waiting time may be over immediately.
 """
 
 from __future__ import annotations
@@ -174,13 +174,13 @@ class ReplicatedDatabase:
                 pass
 
     def end_processes(self, node: Node) -> None:
-        """End all processes of a replica. What is on its disk stays."""
+        """Kill all processes of a replica. What is on its disk stays."""
         node.primary = node.follows = None
         if self.broken is Broken.SEAL_IN_MEMORY:
             node.disk.number = 0
 
     def _restart(self, node: Node) -> None:
-        """Restart the replica and the service of a node. The new service has not read the newest assignment yet."""
+        """Restart the replica and the daemon of a node. The new daemon has not read the newest assignment yet."""
         self.end_processes(node)
         if not self.counts["disk put back"]:  # such a disk has an older seal, too
             node.view, node.answered = self._previous, 0
@@ -189,7 +189,7 @@ class ReplicatedDatabase:
     # ---------------------------------------------------------------- the cluster database
 
     def _commit(self, view: Records, depends_on: tuple[str, ...], node: Node | None = None, **written: object) -> bool:
-        """Write records if those in `depends_on` are as in `view`. Return True if the database has answered that."""
+        """Write records if those in `depends_on` are as in `view`. Return True if the store has confirmed that."""
         write = {key: view.revisions.get(key, 0) for key in depends_on}, written
         fate = self.chance.choices(["done", "late", "answer lost"], [10, 1, 1])[0]
         if fate == "late" or (node is not None and node.number in self.cut):
@@ -298,7 +298,7 @@ class ReplicatedDatabase:
     # ---------------------------------------------------------------- one node
 
     def step(self, node: Node) -> None:
-        """Let the service of a node do the next thing that its copy of the records demands."""
+        """Let the daemon of a node do the next thing that its cache of the records demands."""
         view, disk = node.view, node.disk
         if view.revision < node.answered:
             return
@@ -308,7 +308,7 @@ class ReplicatedDatabase:
             return
         if node.primary is not None and now.number <= node.primary.number:
             return
-        node.primary = None  # a former primary ends all its processes before it does anything else
+        node.primary = None  # a previous primary stops all its processes before it does anything else
         match next_replica_step(node.number, now, view.replication, self._status(node), fits=node.fits):
             case SealReplica(number=number):
                 disk.number = number
@@ -472,7 +472,7 @@ class ReplicatedDatabase:
     def _acknowledge(self, primary: Primary) -> None:
         """Acknowledge every change that enough replicas have.
 
-        A change of a former generation counts only when a later one of this generation is acknowledged. Until then,
+        A change of a previous generation counts only when a later one of this generation is acknowledged. Until then,
         another replica with a higher generation can lack it, and still become primary.
         """
         log, setting = self.nodes[primary.node].disk.log, primary.in_force.setting

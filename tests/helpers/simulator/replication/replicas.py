@@ -39,9 +39,9 @@ class Primary:
     """How many changes each replica has, as far as the primary knows."""
     acknowledged: int = 0
     shown: int = 0
-    """How many changes clients could read at once, because the primary has started without waiting for replicas."""
+    """How many changes clients could read immediately, because the primary started without waiting for replicas."""
     ordered: CommitQuorum | None = None
-    """The setting that the service has ordered last, if it is not in force yet."""
+    """The setting that the daemon has ordered last, if it is not in force yet."""
 
 
 @dataclass
@@ -53,7 +53,7 @@ class Node:
     disk: Disk = field(default_factory=Disk)
     up: bool = True
     hangs: bool = False
-    """True if the service of this node does nothing, while its replica works on."""
+    """True if the daemon of this node does nothing, while its replica keeps working."""
     primary: Primary | None = None
     follows: tuple[int, int] | None = None
     fits: bool = True
@@ -62,7 +62,7 @@ class Node:
     ended: int = 0
     """The number of the assignment under which this node lost power. It needs a new one after that."""
     answered: int = 0
-    """The revision of this node's last write that was answered. The node decides nothing before it has read that."""
+    """The revision of this node's last write that got a response. The node decides nothing before it has read that."""
 
 
 def position_of(log: tuple[Change, ...]) -> ReplicationPosition:

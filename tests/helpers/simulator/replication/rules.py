@@ -97,7 +97,7 @@ class ChoiceRules:
     def chosen(
         self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition], preferred: Sequence[int]
     ) -> int:
-        """Return the node that becomes primary if only these replicas answer; 0 if they are not enough."""
+        """Return the node that becomes primary if only these replicas respond; 0 if they are not enough."""
         missing = missing_reports(record, positions)
         if self.broken is Broken.FEWER_ANSWERS:
             missing = tuple(one for one in missing if one.needed > 1)
@@ -115,7 +115,7 @@ class ChoiceRules:
     def chosen_after_loss(
         self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition], preferred: Sequence[int]
     ) -> int:
-        """Return the node that becomes primary if the loss of changes is acceptable, and only these replicas answer."""
+        """Return the node that becomes primary if data loss is acceptable, and only these replicas respond."""
         if self.broken is Broken.ANY_ANSWER_AFTER_LOSS:
             positions = dict.fromkeys(positions, ())
         positions = self.may_lead(record, positions)
@@ -140,7 +140,7 @@ class ChoiceRules:
     def may_lead(
         self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]
     ) -> Mapping[int, ReplicationPosition]:
-        """Return the answers of the replicas that can become primary."""
+        """Return the responses of the replicas that can become primary."""
         if self.broken is Broken.NEVER_PRIMARY_IS_CHOSEN:
             return positions
         record = replace(record, durability=()) if self.broken is Broken.NAMED_REPLICA_IGNORED else record

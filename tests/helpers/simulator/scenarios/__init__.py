@@ -1,1 +1,1 @@
-"""Simulate failures that were written by hand, called stories."""
+"""Simulate failures that were written by hand, called scenarios."""

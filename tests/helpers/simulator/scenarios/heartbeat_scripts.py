@@ -1,4 +1,4 @@
-"""Run stories about heartbeats that are recorded, delayed or blocked, or too small to show a bad path.
+"""Run scenarios about heartbeats that are recorded, delayed or blocked, or too small to show a bad path.
 
 None of these faults may cost a living node its groups, or keep the groups of a lost node from starting elsewhere. The
 scripts check with assertions what the end of a run does not show.
@@ -17,7 +17,7 @@ def _an_owner(world: World) -> int:
 
 
 def _lose_power(world: World, victim: int) -> None:
-    """Switch a node off until the end of the story, and check that its groups run on other nodes in time."""
+    """Power a node off until the end of the scenario, and check that its groups run on other nodes in time."""
     world.troubles.affect([victim], world.options.end_s)
     world.nodes[victim].power_off()
     timeout_s = world.options.timings.takeover_bound_s + 2 * world.options.timings.declaration_wait_s + 1.0
@@ -73,7 +73,7 @@ def delayed(world: World) -> None:
 
 
 def blocked(world: World) -> None:
-    """Block all heartbeats, but not the database, as a firewall can, before a node loses power."""
+    """Block all heartbeats, but not the store, as a firewall can, before a node loses power."""
 
     def begin() -> None:
         victim = _an_owner(world)
@@ -84,7 +84,7 @@ def blocked(world: World) -> None:
 
 
 def small_packets(world: World) -> None:
-    """Drop large packets at one node's switch port, on the network that all nodes use for the database."""
+    """Drop large packets at one node's switch port, on the network that all nodes use for the store."""
 
     def begin() -> None:
         victim = _an_owner(world)

@@ -13,7 +13,7 @@ from quorate.model.cluster.membership import MemberRecord
 from simulator.world import World
 
 WHOLE_SCENARIO_S = 1000.0
-"""A time in seconds that is longer than any story, so that affected nodes count as affected to the end."""
+"""A time in seconds that is longer than any scenario, so that affected nodes count as affected to the end."""
 
 
 def affect(world: World, victims: Iterable[int]) -> None:
@@ -66,7 +66,7 @@ def separate(world: World, one: int, other: int) -> None:
 
 
 def slow_down(world: World, victim: int, by_s: float) -> None:
-    """Delay every datagram and every answer of the database for the node `victim`."""
+    """Delay every datagram and every response of the store for the node `victim`."""
     affect(world, [victim])
     world.media.lag[victim] = by_s
     world.store.answer_delay[victim] = by_s

@@ -1,4 +1,4 @@
-"""Run stories in which a lease alone is not enough: suspended guests, stops that fail, too many lost nodes."""
+"""Run scenarios in which a lease alone is not enough: suspended guests, stops that fail, too many lost nodes."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""List stories that once broke the rules, or that random seeds produce too rarely (design §10).
+"""List scenarios that once broke the rules, or that random seeds produce too rarely (design §10).
 
-Each story is a simulated cluster with faults and, if needed, a script, written by hand. The stories are the first part
-of the corpus, which is the collection of runs that tests repeat. If random seeds show a broken rule too rarely, a story
+Each scenario is a simulated cluster with faults and, if needed, a handwritten script. The scenarios are the first part
+of the corpus, the collection of runs that tests repeat. If random seeds show a broken rule too rarely, a scenario
 shows it.
 """
 
@@ -21,7 +21,7 @@ Script = Callable[[World], None]
 
 
 class Scenario(LocalValue):
-    """Describes one story. `catches` lists the broken rules that the story must show."""
+    """Describes one scenario. `catches` lists the broken rules that the scenario must show."""
 
     name: str
     options: Options
@@ -29,7 +29,7 @@ class Scenario(LocalValue):
     catches: tuple[BrokenRule, ...] = ()
 
     def run(self, *, broken_rule: BrokenRule | None = None, trace: bool = False) -> Result:
-        """Run the story. If `broken_rule` is given, every node breaks this rule."""
+        """Run the scenario. If `broken_rule` is given, every node breaks this rule."""
         return run_scenario(replace(self.options, broken_rule=broken_rule), self.script, trace=trace)
 
 

@@ -1,4 +1,4 @@
-"""Run stories about nodes, networks and processes, and provide small functions for the other scripts."""
+"""Run scenarios about nodes, networks and processes, and provide small functions for the other scripts."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def three_of_five(world: World) -> None:
 
 
 def start_during_restart(world: World) -> None:
-    """Start a node just after the coordinator's service was killed."""
+    """Start a node just after the coordinator's daemon was killed."""
 
     def act() -> None:
         acting = coordinator(world)
@@ -84,7 +84,7 @@ def start_during_restart(world: World) -> None:
 
 
 def hung_coordinator(world: World) -> None:
-    """Let the coordinator's service hang, so that its sentinel kills it."""
+    """Let the coordinator's daemon hang, so that its sentinel kills it."""
 
     def hang() -> None:
         world.nodes[coordinator(world)].pause("service", 4.0)
@@ -104,7 +104,7 @@ def short_freezes(world: World) -> None:
 
 
 def death_and_election(world: World) -> None:
-    """Let the coordinator lose power while its member is the leader of the database."""
+    """Let the coordinator lose power while its member is the etcd leader."""
 
     def kill() -> None:
         leader = world.media.leader = coordinator(world)
@@ -164,7 +164,7 @@ def confirm(world: World, asked: int, victim: int) -> None:
 
 
 def split_vote(world: World) -> None:
-    """Let the leader of the database lose power, and let the first election among the other members have no winner."""
+    """Let the etcd leader lose power, and let the first election among the other members have no winner."""
 
     def kill() -> None:
         world.media.split_votes = 1
@@ -176,9 +176,9 @@ def split_vote(world: World) -> None:
 
 
 def deaf_channel(world: World) -> None:
-    """Delay all messages between the coordinator's sentinel and service as soon as a node is reported silent.
+    """Delay all messages between the coordinator's sentinel and daemon as soon as a node is reported unreachable.
 
-    The sentinel then hears the node again, but the service does not know that the node is heard.
+    The sentinel then hears the node again, but the daemon does not know that the node is heard.
     """
 
     def begin() -> None:
@@ -206,7 +206,7 @@ def deaf_channel(world: World) -> None:
 
 
 def minority_with_coordinator(world: World) -> None:
-    """Cut the coordinator and one more node off from the other nodes, while the coordinator's service hangs."""
+    """Cut the coordinator and one more node off from the other nodes, while the coordinator's daemon hangs."""
     minority(world, hang_s=10.0)
 
 

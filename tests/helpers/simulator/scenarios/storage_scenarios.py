@@ -1,6 +1,6 @@
-"""Run stories about clusters with a quorum storage or a witness host, written by hand (design §3 and §10).
+"""Run handwritten scenarios about clusters with a quorum storage or a witness host (design §3 and §10).
 
-A story with `uncounted` must fail if the records do not count the quorum resource's vote. A missing vote breaks rules 4
+A scenario with `uncounted` must fail if the records omit the quorum resource's vote. A missing vote breaks rules 4
 and 13 of design §4. The cluster stays safe, because both rules count the same votes. If rule 4 wrongly keeps a
 coordinator's authority, rule 13 lets no other cluster form. But the side that has the majority cannot form the cluster.
 """
@@ -23,7 +23,7 @@ resources."""
 
 
 class StorageScenario(LocalValue):
-    """Describes one story: the simulated cluster, and the script that injects the faults."""
+    """Describes one scenario: the simulated cluster, and the script that injects the faults."""
 
     name: str
     options: Options
@@ -31,7 +31,7 @@ class StorageScenario(LocalValue):
     uncounted: bool = False
 
     def run(self, *, counted: bool = True, trace: bool = False) -> Result:
-        """Run the story. If `counted` is False, the records do not count the quorum resource's vote."""
+        """Run the scenario. If `counted` is False, the records do not count the quorum resource's vote."""
         return run_scenario(replace(self.options, storage_counted=counted), self.script, trace=trace)
 
 
@@ -119,9 +119,9 @@ def split(world: World) -> None:
 
 
 def sentinel_is_paused(world: World) -> None:
-    """Stop the sentinel of the coordinator, but not its service, and check that the other node takes over in time.
+    """Stop the sentinel of the coordinator, but not its daemon, and check that the other node takes over in time.
 
-    The takeover once failed, because the service cleared every suspicion although its sentinel had no valid lease.
+    The takeover once failed, because the daemon cleared every suspicion although its sentinel had no valid lease.
     """
 
     def begin() -> None:
@@ -226,7 +226,7 @@ STORAGE_SCENARIOS: tuple[StorageScenario, ...] = (
     ),
     StorageScenario(
         "both nodes lose power, and the one with older data starts first",
-        replace(BASE, seed=33, group_wait_delay_s=0),  # the story is shorter than the wait for the other node
+        replace(BASE, seed=33, group_wait_delay_s=0),  # the scenario is shorter than the wait for the other node
         older_data_starts_first,
     ),
     StorageScenario("the storage fails, and works again", replace(BASE, seed=34, nothing_ends=True), storage_away),
@@ -247,7 +247,9 @@ STORAGE_SCENARIOS: tuple[StorageScenario, ...] = (
     ),
     StorageScenario(
         "nodes that were down take the storage from those that are up",
-        replace(BASE, seed=36, nodes=4, group_wait_delay_s=0),  # the story is shorter than the wait for the other side
+        replace(
+            BASE, seed=36, nodes=4, group_wait_delay_s=0
+        ),  # the scenario is shorter than the wait for the other side
         nodes_that_left_take_the_storage,
         uncounted=True,
     ),

@@ -1,4 +1,4 @@
-"""Run stories about answers of the database that are late, lost, or older than what a node knows."""
+"""Run scenarios about responses of the store that are late, lost, or older than what a node knows."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from simulator.world import World
 
 
 def late_answer(world: World) -> None:
-    """Cut a node off while it renews its lease by reading the database, and deliver the answer very late."""
+    """Cut a node off while it renews its lease by reading the store, and deliver the response very late."""
 
     def begin() -> None:
         acting = coordinator(world)
@@ -64,7 +64,7 @@ def declaration_executes_late(world: World) -> None:
 
 
 def suspected_unconfirmed(world: World) -> None:
-    """Delay the reports of the coordinator's sentinel when its service is about to suspect a node that is heard again.
+    """Delay the reports of the coordinator's sentinel when its daemon is about to suspect a node that is heard again.
 
     While the reports are delayed, no node can change its own member record.
     """
@@ -78,7 +78,7 @@ def suspected_unconfirmed(world: World) -> None:
 
 
 def alone_with_the_store(world: World, one: int) -> None:
-    """Let only the node `one` reach the database, and cut its connection to the coordinator."""
+    """Let only the node `one` reach the store, and cut its connection to the coordinator."""
     acting = coordinator(world)
     for other in world.nodes:
         if other != one:
@@ -90,7 +90,7 @@ def alone_with_the_store(world: World, one: int) -> None:
 
 
 def admitted_unknown(world: World) -> None:
-    """Execute an admission without an answer, and let only the admitted node reach the database from then on."""
+    """Execute an admission without a response, and let only the admitted node reach the store from then on."""
     newcomer = 4
 
     def script(_node: int, writes: Sequence[Write]) -> str:
@@ -108,7 +108,7 @@ def old_refusal(world: World) -> None:
     """Send the request to declare a node down twice, and deliver the refusal of the second request very late.
 
     The refusal arrives after the node was admitted with a new incarnation. From then on, only the admitted node reaches
-    the database. A coordinator that believes the old refusal does not count the admitted node any more.
+    the store. A coordinator that believes the old refusal does not count the admitted node any more.
     """
 
     def begin() -> None:

@@ -1,4 +1,4 @@
-"""A transaction with assignments can be executed after its time limit, while the coordinator has decided again."""
+"""A transaction with assignments can be executed after its timeout, while the coordinator has decided again."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def execute(cluster: Cluster, request: CommitRequest | Command, revisions: dict[
 
 
 def decided(cluster: Cluster, group: str) -> CommitRequest:
-    """Return the transaction of a coordinator that knows only what the database has now."""
+    """Return the transaction of a coordinator that knows only what the store has now."""
     request, _, _ = Coordinator(1, cluster.view, lambda: 1000.0).assign({group})
     assert request is not None
     return request
@@ -46,7 +46,7 @@ def decided(cluster: Cluster, group: str) -> CommitRequest:
 
 @pytest.mark.parametrize("step", [1, -1])
 def test_only_one_of_two_transactions_from_the_same_state_is_executed(step: int) -> None:
-    """Simulation seed 40: each transaction began the last allowed copy of a group, on another node."""
+    """Simulation seed 40: each transaction started the last allowed instance of a group, on another node."""
     cluster, revisions = formed(), dict[str, int]()
     for group in "abc":
         cluster.group(group)

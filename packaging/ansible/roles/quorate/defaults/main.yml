@@ -10,7 +10,7 @@ quorate_package_sha256: ""
 # The version from the repositories. Empty: any version, so that an installed one is never upgraded.
 quorate_version: ""
 
-# The subnets for heartbeats and the database, by name, such as {a: 10.77.1.0/24}. At least one is needed.
+# The subnets for heartbeats and etcd, by name, such as {a: 10.77.1.0/24}. At least one is needed.
 quorate_networks: {}
 
 # The subnets for clients only, by name.

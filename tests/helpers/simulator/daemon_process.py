@@ -1,4 +1,4 @@
-"""Simulate the service of a node, with its real run loop, its requests to the database, and its watch.
+"""Simulate the daemon of a node, with its real run loop, its requests to the store, and its watch.
 
 The simulation calls each step of the loop. The simulated process works like `node.daemon` and `node.store_client`.
 """
@@ -37,23 +37,23 @@ from quorate.node.daemon.decisions.outputs import (
     StoreRequest,
 )
 from simulator.channel import Channel
+from simulator.cpu import Cpu
 from simulator.fault_effects import Troubles
 from simulator.machine import Machine
 from simulator.member_disk import MemberDisk
 from simulator.options import Options
-from simulator.processor import Cpu
 from simulator.resource_host import Inventory, SimHost, State
 from simulator.store import SimStore
 
 READ_PAUSE_S = 0.1
-"""How long the service waits before it tries to read the database again, as in `node.daemon.READ_PAUSE_S`."""
+"""How long the daemon waits before it tries to read the store again, as in `node.daemon.READ_PAUSE_S`."""
 WATCH_RETRY_S = 0.05
 
 
 class SimService:
-    """Simulates the service process of one node.
+    """Simulates the daemon process of one node.
 
-    `generation` counts how often the service started or ended. Events from before the last start or end are ignored.
+    `generation` counts how often the daemon started or exited. Events from before the last start or exit are ignored.
     """
 
     def __init__(
@@ -74,7 +74,7 @@ class SimService:
         self.generation = 0
         self.watched_revision = 0
         self.cpu = Cpu(machine.timeline, 0.0)
-        """Each step is a piece of work. Stories set its cost."""
+        """Each step is a piece of work. Scenarios set its cost."""
         self._machine = machine
         self._options = options
         self._troubles = troubles
@@ -93,9 +93,9 @@ class SimService:
     # ---------------------------------------------------------------- start and end
 
     def start(self) -> None:
-        """Start the service.
+        """Start the daemon.
 
-        The sentinel reports to the new service which transactions of the former service have an unknown outcome.
+        The sentinel reports to the new daemon which transactions of the previous daemon have an unknown outcome.
         """
         machine = self._machine
         if not machine.powered or not self._sentinel_runs() or self.loop is not None:
@@ -125,13 +125,13 @@ class SimService:
         self._read_all()
 
     def die(self, *, restart: bool = True) -> None:
-        """End the service, because it was killed or its connection to the sentinel broke.
+        """Stop the daemon, because it was killed or its connection to the sentinel broke.
 
-        The sentinel starts a new service.
+        The sentinel starts a new daemon.
         """
         machine = self._machine
         if restart and self.loop is None:
-            return  # the service has ended already, and a new one is being started
+            return  # the daemon has exited already, and a new one is being started
         self.loop = None
         self.generation += 1
         self._channel.service_ended()
@@ -144,18 +144,18 @@ class SimService:
 
     @property
     def ready(self) -> bool:
-        """True if the service has a report of its sentinel and has read the database."""
+        """True if the daemon has a report of its sentinel and has read the store."""
         return self.has_read and self.loop is not None and self.loop.sentinel_report is not None
 
     @property
     def has_read(self) -> bool:
-        """True if the service runs and has read the database."""
+        """True if the daemon runs and has read the store."""
         return self.loop is not None and self.watched_revision > 0
 
     # ---------------------------------------------------------------- inputs
 
     def take_report(self, report: Report) -> None:
-        """Let the service process a report of its sentinel."""
+        """Let the daemon process a report of its sentinel."""
         if self.loop is not None:
             self.loop.on_report(report)
             self._disk.look(report)
@@ -163,12 +163,12 @@ class SimService:
                 self._look()
 
     def take_paths(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
-        """Let the service process the sentinel's measurements of the paths to other nodes."""
+        """Let the daemon process the sentinel's measurements of the paths to other nodes."""
         if self.loop is not None:
             self.loop.on_paths(paths, duplicate_nodes)
 
     def take_host(self, reported: State | Inventory) -> None:
-        """Let the service process what the resource host reports, as `node.daemon.hosts` does.
+        """Let the daemon process what the resource host reports, as `node.daemon.hosts` does.
 
         A host reports the state of one resource, or the list of all its resources.
         """
@@ -196,7 +196,7 @@ class SimService:
             self.step()
 
     def host_contact_lost(self) -> None:
-        """Let the service process the loss of its connection to the resource host."""
+        """Let the daemon process the loss of its connection to the resource host."""
         if self.loop is not None:
             self.loop.update_shared_host(ready=False)
             self.loop.on_contact_lost(_known_resources(self.loop))
@@ -204,7 +204,7 @@ class SimService:
     # ---------------------------------------------------------------- run loop
 
     def step(self) -> None:
-        """Let the service run a step, carry out the outputs of this step, and set the service's timer."""
+        """Let the daemon run a step, execute the outputs of this step, and set the daemon's timer."""
         if wait_s := self.cpu.add_work():
             self._machine.after(wait_s, self._step)
         else:
@@ -252,7 +252,7 @@ class SimService:
             self._wait()
 
     def _wait(self) -> None:
-        """Tell the sentinel that the service makes progress, and set the timer."""
+        """Notify the sentinel that the daemon makes progress, and set the timer."""
         machine, loop = self._machine, self.loop
         if loop is None or not machine.running("service"):
             return
@@ -301,7 +301,7 @@ class SimService:
             )
         self.step()
 
-    # ---------------------------------------------------------------- database
+    # ---------------------------------------------------------------- store
 
     def _store_request(self, number: int, request: Request, patience: int) -> None:
         machine, generation, sent = self._machine, self.generation, self._machine.clock()
@@ -326,7 +326,7 @@ class SimService:
             self._store.read(machine.number, request.keys, made)
 
     def _count_older(self, result: StoreSnapshot | CommitResult) -> None:
-        """Count that rule 9 was needed, if an answer of the database is older than what the service already knows."""
+        """Count that rule 9 was needed, if a response of the store is older than what the daemon already knows."""
         if self.loop is None:
             return
         authority = self.loop.view.authority
@@ -349,7 +349,7 @@ class SimService:
             self.watched_revision = result.position.revision
             self.step()
             self.poke_watch()
-            self._host.connect()  # only after this read the service knows the group of each resource
+            self._host.connect()  # only after this read the daemon knows the group of each resource
 
         self._store.read(
             machine.number,
@@ -358,7 +358,7 @@ class SimService:
         )
 
     def poke_watch(self) -> None:
-        """Let the service's watch deliver new changes, after a delay or when the node reaches the database."""
+        """Let the daemon's watch deliver new changes, after a delay or when the node reaches the store."""
         if self._watch_pending or self.loop is None or self.watched_revision == 0:
             return
         self._deliver_after(self._timeline.chance.uniform(0.3, 1.5) * self._options.store_delay_s)
@@ -383,5 +383,5 @@ class SimService:
 
 
 def _known_resources(loop: DaemonStateMachine) -> frozenset[str]:
-    """Return all resources, with those of a copy that has left the view. The real service asks its hosts for these."""
+    """Return all resources, with those of an instance that has left the view. The real daemon gets them from hosts."""
     return frozenset(loop.view.resources).union(*(run.resources for run in loop.runs.values()))

@@ -1,4 +1,4 @@
-"""Control groups for a node's processes and for resources. They are made only in a control group that is delegated."""
+"""Cgroups for a node's processes and for resources. They are created only in a delegated cgroup."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ print(next(line for line in open("/proc/self/cgroup") if line.startswith("0::"))
 
 @pytest.fixture
 def group() -> Iterator[Path]:
-    """Make a control group as systemd does for a unit with `Delegate=yes`."""
+    """Create a cgroup as systemd does for a unit with `Delegate=yes`."""
     root = cgroup.find_root()
     if root is None:
         pytest.fail("control groups version 2 are not mounted, or not writable", pytrace=False)
@@ -50,7 +50,7 @@ def delegate(group: Path) -> None:
 
 
 def divide(group: Path, *more: str) -> list[str]:
-    """Divide the group in its first process. Return what the process prints: the result, and its own control group."""
+    """Divide the cgroup in its first process. Return what the process prints: the result, and its own cgroup."""
     words = (sys.executable, "-c", DIVIDE, *more)
     enter = 'echo $$ >"$0/cgroup.procs"; exec "$@"'
     done = subprocess.run(("sh", "-c", enter, str(group), *words), capture_output=True, text=True, check=True)

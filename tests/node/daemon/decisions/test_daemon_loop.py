@@ -1,4 +1,4 @@
-"""The run loop of the service: what it writes to the database, and what it sends to hosts and to the sentinel."""
+"""The run loop of the daemon: what it writes to the store, and what it sends to hosts and to the sentinel."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ from quorate.node.daemon.decisions.outputs import HostCommand, Output, ReplicaCo
 
 
 def new_service(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonStateMachine:
-    """Return the loop of a service of node 2 that has just started."""
+    """Return the loop of a daemon of node 2 that has just started."""
     return DaemonStateMachine(
         Membership(2, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "2.b", now=0.0), wall_s=wall_s, now=0.0
     )
@@ -67,7 +67,7 @@ def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonStateMa
 
 
 def statuses_in(outputs: Iterable[Output]) -> list[CommitRequest]:
-    """Return the requests to write facts."""
+    """Return the requests to write status records."""
     asked = [output.request for output in outputs if isinstance(output, StoreRequest)]
     return [
         request
@@ -77,7 +77,7 @@ def statuses_in(outputs: Iterable[Output]) -> list[CommitRequest]:
 
 
 def statuses(loop: DaemonStateMachine) -> CommitRequest:
-    """Return the request to write facts, which the loop makes after a passing state has lasted long enough."""
+    """Return the status write request, which the loop makes after a transient state has lasted long enough."""
     loop.step(1.0)
     assert not statuses_in(loop.take_outputs())
     assert loop.deadline is not None
@@ -88,7 +88,7 @@ def statuses(loop: DaemonStateMachine) -> CommitRequest:
 
 
 def test_group_state_is_written_only_if_incarnation_and_old_state_are_the_same() -> None:
-    """Simulation seed 93 of 22 November: a late request undid a newer fact, and a group was never started again."""
+    """Simulation seed 93 of 22 November: a late request undid a newer status, and a group was never started again."""
     key = keys.group_status_key(2, "g")
     first = statuses(owner_of_a_group())
     assert KeyUnchanged(keys.member_key(2), 14) in first.guards
@@ -100,8 +100,8 @@ def test_group_state_is_written_only_if_incarnation_and_old_state_are_the_same()
     assert KeyUnchanged(key, 31) in statuses(loop).guards
 
 
-def test_final_resource_state_is_written_at_once_and_a_passing_one_later() -> None:
-    """Facts are written one after the other. A passing state would delay the final state for which others wait."""
+def test_final_resource_state_is_written_immediately_and_a_transient_one_later() -> None:
+    """Status records are written in sequence. A transient state would delay the final state for which others wait."""
     loop = owner_of_a_group()
     loop.step(1.0)
     loop.take_outputs()
@@ -230,8 +230,8 @@ def test_replica_is_opened_when_the_lease_begins_after_the_last_change() -> None
     assert ReplicaCommand(spec, OpenReplica()) in loop.take_outputs()
 
 
-def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database() -> None:
-    """Found in the lab: a service restarted while the database was blocked. It sent *not up*, and a group ended."""
+def test_restarted_daemon_keeps_the_last_order_until_it_has_read_the_store() -> None:
+    """Found in the lab: a daemon restarted while the store was blocked. It sent *not up*, and a group stopped."""
     other = Peer(1, "1.a")
     previous = Order(
         serial=7, incarnation="2.a", up=True, epoch=3, coordinator=2, acknowledge=(other,), required=(other,),
@@ -251,8 +251,8 @@ def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database()
     )
 
 
-def test_service_continues_the_incarnation_if_two_reports_precede_its_first_step() -> None:
-    """Only the first report has the order of the former service. A busy service reads the next one together with it."""
+def test_daemon_continues_the_incarnation_if_two_reports_precede_its_first_step() -> None:
+    """Only the first report has the order of the previous daemon. A busy daemon reads the next one together with it."""
     loop = owner_of_a_group()
     loop.on_report(replace(REPORT, order=None, lease_until=0.0))
     loop.step(1.0)
@@ -262,7 +262,7 @@ def test_service_continues_the_incarnation_if_two_reports_precede_its_first_step
 
 
 def own_stop_taken_back(order: Order) -> bool:
-    """Return True if a service that starts with this order removes *stopping* from the intent of its node."""
+    """Return True if a daemon that starts with this order removes *stopping* from the intent of its node."""
     loop = new_service()
     loop.on_report(replace(REPORT, incarnation=order.incarnation, order=order))
     loop.on_watch(StorePosition(1, 30), [WatchEvent(f"{keys.INTENT_NODE}2", encode(NodeIntent(stopping=True)), 12)])
@@ -277,13 +277,13 @@ def test_node_that_starts_removes_its_old_stopping_state() -> None:
     assert own_stop_taken_back(Order(serial=0))
 
 
-def test_service_that_restarts_during_a_stop_keeps_the_stopping_state() -> None:
+def test_daemon_that_restarts_during_a_stop_keeps_the_stopping_state() -> None:
     assert not own_stop_taken_back(Order(serial=7, incarnation="2.a", up=True))
 
 
 @pytest.mark.parametrize("life", ["2.a", "2.former"])
 def test_first_full_read_renews_the_lease_if_the_node_is_up_in_this_incarnation(life: str) -> None:
-    """If the node is alone, its new service has no time for a second read before the lease ends."""
+    """If the node is alone, its new daemon has no time for a second read before the lease expires."""
     loop = new_service()
     order = Order(serial=4, incarnation="2.a", up=True, epoch=3, coordinator=2)
     loop.on_report(replace(REPORT, serial=4, lease_until=1.1, acting=True, order=order))

@@ -1,4 +1,4 @@
-"""Simulate a processor that does one piece of work after the other, so that too much work makes everything late."""
+"""Simulate a CPU that does one piece of work after the other, so that too much work makes everything late."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from simulator.timeline import Timeline
 
 
 class Cpu:
-    """The processor of one service or of the database. Each piece of work takes `cost_s` seconds."""
+    """The CPU of one daemon or of the store. Each piece of work takes `cost_s` seconds."""
 
     def __init__(self, timeline: Timeline, cost_s: float) -> None:
         self.cost_s = cost_s

@@ -1,4 +1,4 @@
-"""If the service does not answer, the console tells whether a change can have been made."""
+"""If the daemon does not respond, the console tells whether a change can have been made."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ async def problem_of(request: Awaitable[object]) -> str:
     return problem.code
 
 
-async def test_outcome_is_unknown_only_if_the_service_has_received_a_change(tmp_path: Path) -> None:
+async def test_outcome_is_unknown_only_if_the_daemon_has_received_a_change(tmp_path: Path) -> None:
     async def end_without_answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
         writer.close()

@@ -1,6 +1,6 @@
-"""Old history is removed, backups are made on time, and each node keeps a local copy of the database.
+"""Old history is removed, backups are made on time, and each node keeps a snapshot of the store.
 
-The tests use a database in memory and real files.
+The tests use a store in memory and real files.
 """
 
 from __future__ import annotations
@@ -94,7 +94,7 @@ async def test_only_the_present_coordinator_removes_old_history(world: NodeInMem
     await follower.check()
 
     class Late:
-        """The database, in which another node becomes coordinator after the first read."""
+        """The store, in which another node becomes coordinator after the first read."""
 
         async def read(
             self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1
@@ -176,7 +176,7 @@ async def test_failed_scheduled_backup_is_reported_and_retried(world: NodeInMemo
     assert len(list(directory.iterdir())) == 1
 
 
-async def test_full_database_delays_the_record_of_a_backup_but_no_old_backup_is_lost(
+async def test_full_store_delays_the_record_of_a_backup_but_no_old_backup_is_lost(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
     directory = tmp_path / "backups"
@@ -226,7 +226,7 @@ def test_old_backups_are_removed_only_if_the_schedule_of_this_cluster_made_them(
     assert set(tmp_path.iterdir()) == {own[1], *others, fresh, link}
 
 
-# ---------------------------------------------------------------- the local copy
+# ---------------------------------------------------------------- the snapshot
 
 
 def copies(world: NodeInMemory, tmp_path: Path) -> StoreSnapshotTask:
@@ -238,7 +238,7 @@ def copies(world: NodeInMemory, tmp_path: Path) -> StoreSnapshotTask:
     return StoreSnapshotTask(context, packed)
 
 
-async def test_local_copy_is_renewed_only_after_a_change_and_contains_no_tokens(
+async def test_snapshot_is_renewed_only_after_a_change_and_contains_no_tokens(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
     path = FilePaths(tmp_path / "node1").store_snapshot
@@ -258,9 +258,7 @@ async def test_local_copy_is_renewed_only_after_a_change_and_contains_no_tokens(
     assert path.stat().st_mode & 0o777 == 0o600
 
 
-async def test_local_copy_that_is_newer_than_the_database_is_kept_and_reported(
-    world: NodeInMemory, tmp_path: Path
-) -> None:
+async def test_snapshot_that_is_newer_than_the_store_is_kept_and_reported(world: NodeInMemory, tmp_path: Path) -> None:
     path = FilePaths(tmp_path / "node1").store_snapshot
     await copies(world, tmp_path).check()
     previous = read_archive(path.read_bytes(), "it")
@@ -282,9 +280,7 @@ async def test_local_copy_that_is_newer_than_the_database_is_kept_and_reported(
     assert again.rollback_problem is None
 
 
-async def test_local_copy_is_kept_if_the_database_continued_from_older_data(
-    world: NodeInMemory, tmp_path: Path
-) -> None:
+async def test_snapshot_is_kept_if_the_store_continued_from_older_data(world: NodeInMemory, tmp_path: Path) -> None:
     """The cluster started from older data. Since then it has made more changes than it had lost."""
     path = FilePaths(tmp_path / "node1").store_snapshot
     await copies(world, tmp_path).check()
@@ -306,7 +302,7 @@ async def test_local_copy_is_kept_if_the_database_continued_from_older_data(
 
 
 @pytest.mark.parametrize("other", [{"generation": 0}, {"cluster_id": "another"}])
-async def test_local_copy_of_another_cluster_or_generation_is_not_compared(
+async def test_snapshot_of_another_cluster_or_generation_is_not_compared(
     world: NodeInMemory, tmp_path: Path, other: dict[str, Any]
 ) -> None:
     path = FilePaths(tmp_path / "node1").store_snapshot
@@ -320,7 +316,7 @@ async def test_local_copy_of_another_cluster_or_generation_is_not_compared(
     assert not list(path.parent.glob("copy-*"))
 
 
-async def test_local_copy_that_cannot_be_written_is_reported_until_it_is_written(
+async def test_snapshot_that_cannot_be_written_is_reported_until_it_is_written(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
     path = FilePaths(tmp_path / "node1").store_snapshot

@@ -1,4 +1,4 @@
-"""The sentinel's server for the holdings of resource hosts, with real processes and a real socket."""
+"""The sentinel's server for the handles of resource hosts, with real processes and a real socket."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ def children(pid: int) -> list[int]:
 def hanging_process() -> Iterator[tuple[int, Callable[[], None]]]:
     """Run a process that SIGKILL does not end, as if it hung in the kernel, and a function that lets it end.
 
-    It is the first process of a process-id namespace. The kernel ends it only after the parents of all other processes
+    It is the init process of a PID namespace. The kernel lets it exit only after the parents of all other processes
     there have read their exit status, and the parent of one of them is stopped.
     """
     with forked("/usr/bin/unshare", "--user", "--map-root-user", "--pid", "--fork", *SLEEPS) as outside:
@@ -126,7 +126,7 @@ def open_files() -> int:
     return len(os.listdir("/proc/self/fd"))  # noqa: PTH208
 
 
-def test_holding_is_on_disk_when_it_is_granted(server: ServerUnderTest) -> None:
+def test_handle_is_on_disk_when_it_is_granted(server: ServerUnderTest) -> None:
     handle = server.process()
     (answer,) = server.ask(Register(7, "shared", "web", handle))
     assert answer == Answer(7, granted=True)
@@ -148,7 +148,7 @@ def test_changes_that_only_a_type_can_undo_prevent_the_proof_but_no_new_resource
     assert server.confirmed == []
 
 
-def test_holding_is_refused_without_a_lease(server: ServerUnderTest) -> None:
+def test_handle_is_refused_without_a_lease(server: ServerUnderTest) -> None:
     server.lease_held = False
     (answer,) = server.ask(Register(7, "shared", "web", server.process()))
     assert not answer.granted
@@ -156,14 +156,14 @@ def test_holding_is_refused_without_a_lease(server: ServerUnderTest) -> None:
     assert server.server.handles.held == {}
 
 
-def test_holding_is_refused_if_the_list_cannot_be_written(server: ServerUnderTest) -> None:
+def test_handle_is_refused_if_the_list_cannot_be_written(server: ServerUnderTest) -> None:
     (server.directory / "holdings.new").mkdir()
     (answer,) = server.ask(Register(7, "shared", "web", server.process()))
     assert not answer.granted
     assert answer.detail
 
 
-def test_released_holding_leaves_the_list_and_can_be_released_again(server: ServerUnderTest) -> None:
+def test_released_handle_leaves_the_list_and_can_be_released_again(server: ServerUnderTest) -> None:
     handle = server.process()
     answers = server.ask(
         Register(1, "shared", "web", handle),
@@ -183,7 +183,7 @@ def test_invalid_line_ends_the_connection_and_a_new_connection_works(server: Ser
     assert answer.granted
 
 
-def test_end_of_all_holdings_is_confirmed_when_processes_and_hosts_are_gone(server: ServerUnderTest) -> None:
+def test_termination_of_all_handles_is_confirmed_when_processes_and_hosts_are_gone(server: ServerUnderTest) -> None:
     handles = [server.process() for _ in range(3)]
     for held in handles:
         server.server.handles.add(held, "shared")
@@ -200,7 +200,7 @@ def test_end_of_all_holdings_is_confirmed_when_processes_and_hosts_are_gone(serv
     assert server.server.handles.held == {}
 
 
-def test_exit_status_of_a_resource_host_can_be_read_after_the_end_of_all_holdings(server: ServerUnderTest) -> None:
+def test_exit_status_of_a_resource_host_can_be_read_after_all_handles_are_terminated(server: ServerUnderTest) -> None:
     """Otherwise the sentinel crashes, because it is the parent of the resource host and reads the exit status later."""
     name = f"{HOST_PROCESS_PREFIX}shared"
     server.children.keep_running(name, SLEEPS, 0.0)
@@ -212,7 +212,7 @@ def test_exit_status_of_a_resource_host_can_be_read_after_the_end_of_all_holding
     assert server.children.running() == {}
 
 
-def test_end_is_confirmed_at_once_if_there_are_no_holdings(server: ServerUnderTest) -> None:
+def test_termination_is_confirmed_immediately_if_there_are_no_handles(server: ServerUnderTest) -> None:
     server.server.terminate_all("1.a", server.children)
     assert server.confirmed == ["1.a"]
 
@@ -229,7 +229,7 @@ def test_end_that_was_requested_twice_is_confirmed_once(server: ServerUnderTest)
     assert server.confirmed == ["1.a"]
 
 
-def test_ending_all_holdings_leaves_no_file_descriptor_open(server: ServerUnderTest) -> None:
+def test_terminating_all_handles_leaves_no_file_descriptor_open(server: ServerUnderTest) -> None:
     server.server.terminate_all("1.a", server.children)
     before = open_files()
     for number in range(5):
@@ -239,7 +239,7 @@ def test_ending_all_holdings_leaves_no_file_descriptor_open(server: ServerUnderT
     assert open_files() == before
 
 
-def test_holding_of_a_dead_host_stays_on_the_list_until_it_has_ended(server: ServerUnderTest) -> None:
+def test_handle_of_a_dead_host_stays_on_the_list_until_it_is_gone(server: ServerUnderTest) -> None:
     """If it left the list too early, the sentinel could confirm that everything has ended while it still exists."""
     mine, other = server.process(), server.process()
     server.server.handles.add(mine, "shared")
@@ -253,8 +253,8 @@ def test_holding_of_a_dead_host_stays_on_the_list_until_it_has_ended(server: Ser
 
 
 @pytest.mark.needs("pid-namespaces")
-def test_new_host_must_wait_until_the_holdings_of_the_previous_host_have_ended(server: ServerUnderTest) -> None:
-    """A new host reports that it runs nothing. The service concludes from this that everything has ended."""
+def test_new_host_must_wait_until_the_handles_of_the_previous_host_are_gone(server: ServerUnderTest) -> None:
+    """A new host reports that it runs nothing. The daemon concludes from this that everything has stopped."""
     with hanging_process() as (pid, end):
         server.server.handles.add(ProcessHandle(pid, start_time_ticks(pid)), "shared")
         assert server.server.is_clear_of("own-1")
@@ -275,7 +275,7 @@ def test_dead_host_leaves_no_file_descriptor_open(server: ServerUnderTest) -> No
     assert open_files() == before
 
 
-# ---------------------------------------------------------------- holdings of a former sentinel
+# ---------------------------------------------------------------- handles of a previous sentinel
 
 
 def restarted(directory: Path, boot: str = BOOT) -> HandlesServer:
@@ -284,7 +284,7 @@ def restarted(directory: Path, boot: str = BOOT) -> HandlesServer:
     )
 
 
-def test_holdings_of_a_previous_sentinel_are_ended_and_their_end_is_confirmed(server: ServerUnderTest) -> None:
+def test_handles_of_a_previous_sentinel_are_terminated_and_that_is_confirmed(server: ServerUnderTest) -> None:
     handle = server.process()
     server.server.handles.add(handle, "shared")
     assert restarted(server.directory).terminate_orphans() == "1.a"
@@ -306,7 +306,7 @@ def test_process_with_a_reused_pid_is_not_killed_at_the_start(server: ServerUnde
     assert not has_ended(handle.pid)
 
 
-def test_no_end_is_confirmed_if_the_list_of_holdings_is_truncated(server: ServerUnderTest) -> None:
+def test_no_termination_is_confirmed_if_the_list_of_handles_is_truncated(server: ServerUnderTest) -> None:
     server.server.handles.add(server.process(), "shared")
     path = server.directory / "holdings"
     path.write_bytes(path.read_bytes()[:-9])

@@ -1,4 +1,4 @@
-"""Replace parts of a simulated service or database member by broken ones. Each class breaks one rule on purpose."""
+"""Replace parts of a simulated daemon or etcd member by broken ones. Each class breaks one rule on purpose."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from simulator.member_disk import MemberDisk
 
 
 class RenewsWhileSuspected(Membership):
-    """Broken rule: a suspected node renews its lease by reading the database, without clearing the suspicion."""
+    """Broken rule: a suspected node renews its lease by reading the store, without clearing the suspicion."""
 
     @override
     def step(
@@ -63,7 +63,7 @@ def _unsuspected(record: MemberRecord) -> MemberRecord:
 
 
 class AdoptsOldAnswers(Membership):
-    """Broken rule: an old answer of the database overwrites newer member records."""
+    """Broken rule: an old response of the store overwrites newer member records."""
 
     @override
     def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
@@ -78,7 +78,7 @@ class AdoptsOldAnswers(Membership):
 
 
 class KeepsRoleAfterRelease(Membership):
-    """Broken rule: the service continues to act as coordinator after its sentinel has released the role."""
+    """Broken rule: the daemon continues to act as coordinator after its sentinel has released the role."""
 
     @override
     def is_coordinator(self, view: AuthorityView, report: Report) -> bool:
@@ -212,7 +212,7 @@ class ReportsHalfTimeout(DaemonStateMachine):
 
 
 class ForgetsStoppingCopies(DaemonStateMachine):
-    """Broken rule: the coordinator does not count a copy any more as soon as it has told it to stop."""
+    """Broken rule: the coordinator does not count an instance any more as soon as it has told it to stop."""
 
     @override
     def _assign(self, touched: set[str], busy: frozenset[purposes.Purpose]) -> set[str]:
@@ -237,18 +237,18 @@ class IgnoresFailedStop(DaemonStateMachine):
         super().on_resource_state(group, resource, "offline" if state == "unable_to_stop" else state, detail, flags)
 
 
-# -------------------------------------------------------------------- the node's member of the database
+# -------------------------------------------------------------------- the node's etcd member
 
 
 class VotesWithOldDisk(MemberDisk):
-    """Broken rule: a database member votes although its disk is older than what other nodes saw of it."""
+    """Broken rule: an etcd member votes although its disk is older than what other nodes saw of it."""
 
     @override
     def _decide(self, own: RaftLogPosition, report: Report, waited_s: float) -> None:
         self.runs = True
 
 
-# -------------------------------------------------------------------- silences and changes of the lease
+# -------------------------------------------------------------------- network outages and lease changes
 
 
 class WaitsForNobody(SuspicionDelay):
@@ -260,7 +260,7 @@ class WaitsForNobody(SuspicionDelay):
 
 
 class LengthensFirst(LeaseTimeAdjuster):
-    """Broken rule: a node uses a longer lease at once, and records it only as it would record a shorter one."""
+    """Broken rule: a node uses a longer lease immediately, and records it only as it would a shorter one."""
 
     @override
     def _lengthen(self, context: StepContext, times: LeaseTimes) -> None:
@@ -288,7 +288,7 @@ class WaitsForOwnLease(FailureDetector):
 
 
 class TakesHeardForWorking(SuspicionDelay):
-    """Never suspects a node that sends heartbeats, although its lease is over for good."""
+    """Never suspects a node that sends heartbeats, although its lease has expired permanently."""
 
     @override
     def _revoked(self, context: StepContext) -> Iterator[Peer]:

@@ -1,4 +1,4 @@
-"""The time that a process waits for a processor is measured. Sleeping, stopped or blocked processes do not wait.
+"""The time that a process waits for a CPU is measured. Sleeping, stopped or blocked processes do not wait.
 
 The test supplies the time: an hour passes between two measurements. A process waited for all of it or for none.
 """
@@ -32,7 +32,7 @@ def until(so: Callable[[], bool]) -> None:
 
 @contextmanager
 def running(*argv: str) -> Iterator[int]:
-    """Run a program on the first processor only, in the session of this test, which is one unit of scheduling."""
+    """Run a program on the first CPU only, in the session of this test, which is one unit of scheduling."""
     pid = os.posix_spawn(argv[0], argv, dict(os.environ))
     try:
         os.sched_setaffinity(pid, {min(os.sched_getaffinity(0))})

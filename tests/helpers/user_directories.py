@@ -1,4 +1,4 @@
-"""Folders of root and of an ordinary user that both can reach. Only root can enter the folders of pytest."""
+"""Directories of root and of an ordinary user that both can reach. Only root can enter those of pytest."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Directories:
 
 @pytest.fixture
 def directories() -> Iterator[Directories]:
-    """Create both folders."""
+    """Create both directories."""
     top = Path(tempfile.mkdtemp(prefix="quorate-"))
     top.chmod(0o755)
     made = Directories(top / "roots", top / "users")
@@ -48,5 +48,5 @@ def directories() -> Iterator[Directories]:
 
 
 def files_below(directory: Path) -> dict[str, bytes]:
-    """Return the content of every file in a folder and the folders below it."""
+    """Return the content of every file in a directory and its subdirectories."""
     return {str(path.relative_to(directory)): path.read_bytes() for path in directory.rglob("*") if path.is_file()}

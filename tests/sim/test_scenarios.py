@@ -1,4 +1,4 @@
-"""Simulated stories that were written by hand."""
+"""Simulated scenarios that were written by hand."""
 
 from __future__ import annotations
 

@@ -169,7 +169,7 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
             site.scenario.cli(other, "cluster", "resume-failover")
 
 
-def test_full_database_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_store_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # With the shipped quota, the test would have to write 2 GiB to each node.
     source = (
         shutil.copytree(Path(backends.__file__).parents[1], tmp_path / "quorate") / "adapters/etcd/member_config.py"

@@ -1,4 +1,4 @@
-"""Commands for groups with copies, with the decisions of a real coordinator and owners that obey at once."""
+"""Commands for cloned groups, with the decisions of a real coordinator and owners that obey immediately."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ PROGRAM = ("--program", "/bin/sleep 9", "user=nobody", "--no-start")
 
 
 def settle(line: CommandLine) -> None:
-    """Let the coordinator decide and the owners obey, until nothing changes. Failed copies stay as they are."""
+    """Let the coordinator decide and the owners obey, until nothing changes. Failed instances stay failed."""
     world, view = line.world, line.world.view
 
     async def work() -> None:
@@ -61,13 +61,13 @@ def fail_copy(line: CommandLine, node: int) -> None:
 @pytest.fixture
 def proxy(line: CommandLine) -> CommandLine:
     line.run("add", "proxy", *PROGRAM, "--instances", "all", "--address", "10.77.9.100/24")
-    line.run("group", "start", "proxy-address")  # it waits for a copy, so the order does not matter
+    line.run("group", "start", "proxy-address")  # it waits for an instance, so the order does not matter
     line.run("group", "start", "proxy")
     settle(line)
     return line
 
 
-def test_copies_are_one_line_until_somebody_asks(proxy: CommandLine) -> None:
+def test_instances_are_one_line_until_somebody_asks(proxy: CommandLine) -> None:
     assert [row.split()[:5] for row in proxy.run("group", "list").splitlines() if row.startswith("proxy ")] == [
         ["proxy", "online", "online", "3", "nodes"]
     ]
@@ -86,7 +86,7 @@ def test_copies_are_one_line_until_somebody_asks(proxy: CommandLine) -> None:
     assert "runs" in proxy.run("explain", "resource", "proxy/server")
 
 
-def test_exported_file_has_the_copies_and_changes_nothing(proxy: CommandLine, tmp_path: Path) -> None:
+def test_exported_file_has_the_instances_and_changes_nothing(proxy: CommandLine, tmp_path: Path) -> None:
     (tmp_path / "file").write_text(text := proxy.run("config", "export"))
     assert "instances: all" in text
     assert "needs_instance_of" in text
@@ -113,7 +113,7 @@ def test_resource_that_must_exist_once_is_refused(
     assert why in proxy.run("group", "set", "other", "instances=2", status=2)
 
 
-def test_needed_group_must_exist_and_keep_its_copies(proxy: CommandLine) -> None:
+def test_needed_group_must_exist_and_keep_its_instances(proxy: CommandLine) -> None:
     assert "no such group" in proxy.run("group", "set", "proxy-address", "needs_instance_of=proxi", status=2)
     assert "would run only once" in proxy.run("group", "set", "proxy", "instances=1", status=2)
     assert "circle" in proxy.run("group", "set", "proxy", "needs_instance_of=proxy", status=2)
@@ -123,7 +123,7 @@ def test_needed_group_must_exist_and_keep_its_copies(proxy: CommandLine) -> None
     assert "cannot be cloned" in proxy.run("add", "db", "--postgresql", "--instances", "2", status=2)
 
 
-def test_commands_refuse_or_translate_the_name_of_a_copy(proxy: CommandLine) -> None:
+def test_commands_refuse_or_translate_the_name_of_an_instance(proxy: CommandLine) -> None:
     for words in (
         ("group", "set", "proxy@node2", "priority=1"),
         ("group", "move", "proxy@node2"),
@@ -140,7 +140,7 @@ def test_commands_refuse_or_translate_the_name_of_a_copy(proxy: CommandLine) -> 
     assert sorted(resource.partition("@")[2] for resource in asked) == ["2", "3"]
 
 
-def test_failed_copy_moves_the_address_and_is_named_everywhere(proxy: CommandLine) -> None:
+def test_failed_instance_moves_the_address_and_is_named_everywhere(proxy: CommandLine) -> None:
     owner, view, group = shown(proxy, "proxy-address")["owner"], proxy.world.view, proxy.world.group_id("proxy")
     fail_copy(proxy, int(owner[-1]))
     settle(proxy)
@@ -157,7 +157,7 @@ def test_failed_copy_moves_the_address_and_is_named_everywhere(proxy: CommandLin
     assert (wait.until_group_online(group)(view), healthy_instance_nodes(view, group)) == ("done", [1, 2, 3])
 
 
-def test_preview_and_forecast_tell_what_happens_to_copies(proxy: CommandLine) -> None:
+def test_preview_and_forecast_tell_what_happens_to_instances(proxy: CommandLine) -> None:
     owner = shown(proxy, "proxy-address")["owner"]
     steps = json.loads(proxy.run("node", "drain", owner, "--dry-run", "--json"))["preview"]["steps"]
     stops = [step["group"] for step in steps if step["what"] == "stop"]
@@ -165,7 +165,7 @@ def test_preview_and_forecast_tell_what_happens_to_copies(proxy: CommandLine) ->
     assert [loss["unserved"] for loss in json.loads(proxy.run("what-if", "--json"))["losses"]] == [[], [], []]
 
 
-def test_drain_waits_for_the_copy_and_never_stops_the_last_one(proxy: CommandLine) -> None:
+def test_drain_waits_for_the_instance_and_never_stops_the_last_one(proxy: CommandLine) -> None:
     view = proxy.world.view
     for node in (1, 2, 3):
         proxy.run("node", "drain", f"node{node}")
@@ -175,7 +175,7 @@ def test_drain_waits_for_the_copy_and_never_stops_the_last_one(proxy: CommandLin
     assert shown(proxy, "proxy")["instances"]["place"] == "1 of 3 nodes"
 
 
-def test_group_is_deleted_with_all_traces_of_its_copies_also_if_a_node_is_down(proxy: CommandLine) -> None:
+def test_group_is_deleted_with_all_traces_of_its_instances_also_if_a_node_is_down(proxy: CommandLine) -> None:
     view = proxy.world.view
     proxy.run("group", "stop", "proxy", "--force")
     proxy.do(proxy.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a"))))
@@ -187,8 +187,10 @@ def test_group_is_deleted_with_all_traces_of_its_copies_also_if_a_node_is_down(p
 
 
 @pytest.mark.parametrize("own", ["proxy", "proxy@node2"])
-def test_no_route_fails_or_stores_a_copy_if_it_gets_copies(proxy: CommandLine, tmp_path: Path, own: str) -> None:
-    """The executor raises an error for a record under the id of a copy, which would be the status 500."""
+def test_no_route_fails_or_stores_an_instance_if_it_gets_instances(
+    proxy: CommandLine, tmp_path: Path, own: str
+) -> None:
+    """The executor raises an error for a record under the id of an instance, which would be the status 500."""
     names = {"/v1/groups/{name}": own, "/v1/resources/{name}": f"{own}%2Fserver"}
     bodies = {"name": "other", "group": "proxy-address", "node": "node1", "properties": {"description": "new"}}
     routes = [(route, names[start]) for route in ROUTES for start in names if route.path.startswith(start)]
@@ -208,12 +210,12 @@ def test_no_route_fails_or_stores_a_copy_if_it_gets_copies(proxy: CommandLine, t
 
 
 @pytest.mark.slow
-def test_health_check_of_a_copy_must_not_ask_the_node_with_the_address(proxy: CommandLine) -> None:
+def test_health_check_of_an_instance_must_not_query_the_node_with_the_address(proxy: CommandLine) -> None:
     assert "127.0.0.1" in proxy.run("resource", "set", "proxy/server", "health_check=http://10.77.9.100/", status=2)
     proxy.run("resource", "set", "proxy/server", "health_check=http://10.77.9.10/")
 
 
-def test_needed_copies_are_not_stopped_by_the_way(proxy: CommandLine) -> None:
+def test_needed_instances_are_not_stopped_as_a_side_effect(proxy: CommandLine) -> None:
     assert "proxy-address" in proxy.run("resource", "stop", "proxy/server", status=2)
     proxy.run("group", "stop", "proxy-address")
     assert "needs an instance of proxy" in proxy.run("group", "delete", "--stop", "proxy", "--yes", status=2)
@@ -222,7 +224,7 @@ def test_needed_copies_are_not_stopped_by_the_way(proxy: CommandLine) -> None:
     assert shown(proxy, "proxy")["flags"] == []
 
 
-def test_lower_number_of_copies_keeps_the_one_with_the_address(proxy: CommandLine) -> None:
+def test_lower_number_of_instances_keeps_the_one_with_the_address(proxy: CommandLine) -> None:
     proxy.run("group", "move", "proxy-address", "--to", "node3")
     settle(proxy)
     proxy.run("group", "set", "proxy", "instances=2")
@@ -234,7 +236,7 @@ def test_lower_number_of_copies_keeps_the_one_with_the_address(proxy: CommandLin
     assert "quorate node resume node2" in proxy.run("group", "start", "proxy@node2", status=2)
 
 
-def test_maintenance_of_a_resource_is_for_one_copy(proxy: CommandLine) -> None:
+def test_maintenance_of_a_resource_is_for_one_instance(proxy: CommandLine) -> None:
     view, group = proxy.world.view, proxy.world.group_id("proxy")
     assert "proxy@node1/server" in proxy.run("resource", "maintenance", "proxy/server", "--reason", "work", status=2)
     for words in (("proxy@node1/server",), ("proxy@node2/server",), ("proxy@node1/server", "--off")):

@@ -1,4 +1,4 @@
-"""Without an answer of the database, a node shows old states. Every command that reads them says so."""
+"""Without a response from the store, a node shows old states. Every command that reads them says so."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ OUTDATED = "everything that the node shows is outdated"
 
 @pytest.fixture(scope="module")
 def line(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
-    """A node with one group. The database has not answered this node for a minute."""
+    """A node with one group. The store has not responded to this node for a minute."""
     with command_line(tmp_path_factory.mktemp("cluster")) as made:
         made.run("group", "create", "web")
         made.run("group", "show", "web")

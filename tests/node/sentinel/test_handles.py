@@ -1,4 +1,4 @@
-"""The list of holdings on disk, and how one holding is ended. A holding is a process or an address of a resource."""
+"""The list of handles on disk, and how one handle is terminated. A handle is a process or address of a resource."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def test_programs_are_ended_before_the_file_systems_to_which_they_write() -> Non
 # ---------------------------------------------------------------- the list
 
 
-def test_next_sentinel_of_the_same_boot_knows_all_holdings(tmp_path: Path) -> None:
+def test_next_sentinel_of_the_same_boot_knows_all_handles(tmp_path: Path) -> None:
     before = HandleRegistry(tmp_path / "holdings", "boot-1")
     before.begin_incarnation("1.a")
     before.add(ADDRESS, "web")
@@ -46,7 +46,7 @@ def test_next_sentinel_of_the_same_boot_knows_all_holdings(tmp_path: Path) -> No
     assert after.resources == {PROCESS: "resource-1"}
 
 
-def test_after_a_reboot_no_holdings_are_left_and_the_incarnation_is_known(tmp_path: Path) -> None:
+def test_after_a_reboot_no_handles_are_left_and_the_incarnation_is_known(tmp_path: Path) -> None:
     before = HandleRegistry(tmp_path / "holdings", "boot-1")
     before.begin_incarnation("1.a")
     before.add(PROCESS, "db")
@@ -54,12 +54,12 @@ def test_after_a_reboot_no_holdings_are_left_and_the_incarnation_is_known(tmp_pa
     assert (after.incarnation, after.same_boot, after.held) == ("1.a", False, {})
 
 
-def test_missing_list_of_holdings_does_not_count_as_the_same_boot(tmp_path: Path) -> None:
+def test_missing_list_of_handles_does_not_count_as_the_same_boot(tmp_path: Path) -> None:
     assert not HandleRegistry(tmp_path / "holdings", "boot-1").same_boot
 
 
 @pytest.mark.parametrize("cut", range(1, 12))
-def test_truncated_list_of_holdings_does_not_count_as_the_same_boot(tmp_path: Path, cut: int) -> None:
+def test_truncated_list_of_handles_does_not_count_as_the_same_boot(tmp_path: Path, cut: int) -> None:
     path = tmp_path / "holdings"
     whole = HandleRegistry(path, "boot-1")
     whole.begin_incarnation("1.a")
@@ -73,29 +73,29 @@ def test_truncated_list_of_holdings_does_not_count_as_the_same_boot(tmp_path: Pa
     "held",
     [None, {}, [{}], [{"holding": {"kind": "planet"}, "host": "x"}], [{"holding": None, "host": "x"}], ["x"]],
 )
-def test_invalid_list_of_holdings_does_not_count_as_the_same_boot(tmp_path: Path, held: object) -> None:
+def test_invalid_list_of_handles_does_not_count_as_the_same_boot(tmp_path: Path, held: object) -> None:
     path = tmp_path / "holdings"
     path.write_text(json.dumps({"boot_id": "boot-1", "incarnation": "1.a", "held": held}))
     after = HandleRegistry(path, "boot-1")
     assert not after.same_boot or held == {}
 
 
-def test_list_of_holdings_with_too_many_levels_does_not_count_as_the_same_boot(tmp_path: Path) -> None:
+def test_list_of_handles_with_too_many_levels_does_not_count_as_the_same_boot(tmp_path: Path) -> None:
     path = tmp_path / "holdings"
     path.write_text("[" * 3000)
     assert not HandleRegistry(path, "boot-1").same_boot
 
 
-def test_adding_a_holding_fails_if_the_list_cannot_be_written(tmp_path: Path) -> None:
+def test_adding_a_handle_fails_if_the_list_cannot_be_written(tmp_path: Path) -> None:
     handles = HandleRegistry(tmp_path / "missing" / "holdings", "boot-1")
     with pytest.raises(OSError, match="missing"):
         handles.add(PROCESS, "db")
 
 
-# ---------------------------------------------------------------- one holding
+# ---------------------------------------------------------------- one handle
 
 
-def test_process_of_a_holding_is_killed_and_its_end_is_reported() -> None:
+def test_process_of_a_handle_is_killed_and_its_exit_is_reported() -> None:
     with forked(*SLEEPS) as pid:
         wait_until_ended(terminate_handle(ProcessHandle(pid, start_time_ticks(pid))))
         assert has_ended(pid)
@@ -108,7 +108,7 @@ def test_later_process_with_the_same_pid_is_not_killed() -> None:
         assert not has_ended(pid)
 
 
-def test_holding_is_gone_if_its_process_has_ended() -> None:
+def test_handle_is_gone_if_its_process_has_exited() -> None:
     with forked(sys.executable, "-c", "pass") as pid:
         ticks = start_time_ticks(pid)
         os.waitpid(pid, 0)
@@ -127,11 +127,11 @@ def test_start_time_is_read_correctly_from_a_process_with_an_unusual_name(tmp_pa
 
 
 @pytest.mark.root
-def test_address_holding_is_gone_if_its_interface_was_removed() -> None:
+def test_address_handle_is_gone_if_its_interface_was_removed() -> None:
     assert terminate_handle(AddressHandle(999_999, "192.0.2.7", 24)) == -1
 
 
-def test_process_holding_is_gone_if_its_pid_now_belongs_to_a_thread() -> None:
+def test_process_handle_is_gone_if_its_pid_now_belongs_to_a_thread() -> None:
     """Otherwise the sentinel would exit, and the next sentinel would wait until that thread ends."""
     started, over = threading.Event(), threading.Event()
     numbers: list[int] = []

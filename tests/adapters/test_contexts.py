@@ -1,11 +1,11 @@
-"""A profile holds a private key. Only root can read it, also if it is written into a folder of an ordinary user."""
+"""A context holds a private key. Only root can read it, also if it is written into an ordinary user's directory."""
 
 from __future__ import annotations
 
 import contextlib
 
 import pytest
-from user_folders import Directories
+from user_directories import Directories
 
 from quorate.adapters.contexts import ClientContext, create_context_directory, write_context, write_context_files
 from quorate.model.problems import Refused

@@ -1,4 +1,4 @@
-"""Random clusters with a group that has copies. The checkers count them, and all must run again in the end."""
+"""Random clusters with a cloned group. The checkers count its instances, and all must run again in the end."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("seed", first(1, (40, *range(40), *range(41, 60))))  # 40: a transaction is executed late
-def test_group_never_has_more_copies_than_it_should(seed: int) -> None:
+def test_group_never_has_more_instances_than_it_should(seed: int) -> None:
     options, chance = draw(seed), random.Random(f"copies {seed}")
     maximum = chance.choice((2, 2, 3, 64))
     times = sorted(chance.uniform(4.0, options.quiet_after_s) for _ in range(chance.choice((0, 2, 4))))

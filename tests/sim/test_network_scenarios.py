@@ -202,7 +202,7 @@ def test_nodes_that_are_up_agree_on_membership_after_random_one_way_cuts(seed: i
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("seed", first(1, range(6)))
 def test_firewall_that_blocks_heartbeats_between_two_rooms_stops_no_group(seed: int) -> None:
-    """Heartbeats pass only within each room, and every node reaches the database."""
+    """Heartbeats pass only within each room, and every node reaches the store."""
     world = calm(5, seed)
     rooms = (1, 2, 3), (4, 5)
     pairs = {(one, other) for one in rooms[0] for other in rooms[1]}

@@ -1,4 +1,4 @@
-"""The sentinel's connection to the service, over a real socket: one service at a time; an invalid line ends it."""
+"""The sentinel's connection to the daemon, over a real socket: one daemon at a time; an invalid line closes it."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from quorate.wire.sentinel_channel import (
 
 
 class Caller:
-    """The service's end of a connection. It reads without waiting."""
+    """The daemon's end of a connection. It reads without waiting."""
 
     def __init__(self, path: Path) -> None:
         self.socket = socket.socket(socket.AF_UNIX)
@@ -86,7 +86,7 @@ def connection(tmp_path: Path) -> Iterator[ConnectionUnderTest]:
     made.close()
 
 
-def test_service_gets_a_report_when_it_connects_and_its_messages_arrive(connection: ConnectionUnderTest) -> None:
+def test_daemon_gets_a_report_when_it_connects_and_its_messages_arrive(connection: ConnectionUnderTest) -> None:
     assert not connection.connection.connected
     service = connection.call()
     assert connection.connection.connected
@@ -96,7 +96,7 @@ def test_service_gets_a_report_when_it_connects_and_its_messages_arrive(connecti
     assert connection.received == [Progress(), RunProcess("etcd", ("etcd", "--help"))]
 
 
-def test_second_service_replaces_the_connection_of_the_first(connection: ConnectionUnderTest) -> None:
+def test_second_daemon_replaces_the_connection_of_the_first(connection: ConnectionUnderTest) -> None:
     first, second = connection.call(), connection.call()
     turn_until(connection.selector, first.is_ended)
     connection.connection.send(StopNode())
@@ -104,7 +104,7 @@ def test_second_service_replaces_the_connection_of_the_first(connection: Connect
     assert second.heard == [REPORT, StopNode()]
 
 
-def test_incomplete_message_of_the_first_service_does_not_affect_the_second(connection: ConnectionUnderTest) -> None:
+def test_incomplete_message_of_the_first_daemon_does_not_affect_the_second(connection: ConnectionUnderTest) -> None:
     first = connection.call()
     first.socket.sendall(encode(Progress())[:-4])
     second = connection.call()
@@ -125,14 +125,14 @@ def test_invalid_line_ends_the_connection_and_the_next_connection_works(connecti
     turn_until(connection.selector, lambda: connection.received == [Progress()])
 
 
-def test_lost_service_is_noticed_and_sending_to_it_does_no_harm(connection: ConnectionUnderTest) -> None:
+def test_lost_daemon_is_noticed_and_sending_to_it_does_no_harm(connection: ConnectionUnderTest) -> None:
     connection.call().socket.close()
     turn_until(connection.selector, lambda: not connection.connection.connected)
     connection.connection.send(REPORT)
     assert not connection.connection.connected
 
 
-def test_slow_service_gets_complete_lines_without_outdated_messages(connection: ConnectionUnderTest) -> None:
+def test_slow_daemon_gets_complete_lines_without_outdated_messages(connection: ConnectionUnderTest) -> None:
     service = connection.call()
     flood = Processes({f"process{number}": number for number in range(1, 2000)})
     for _ in range(400):
@@ -162,8 +162,8 @@ def test_only_the_owner_of_the_socket_can_connect_to_the_sentinel(connection: Co
     assert connection.path.stat().st_mode & 0o777 == 0o600
 
 
-def test_last_message_of_a_service_is_read_although_a_report_could_not_be_sent(connection: ConnectionUnderTest) -> None:
-    """Otherwise the sentinel would start the service of a node again that has just left the cluster."""
+def test_last_message_of_a_daemon_is_read_although_a_report_could_not_be_sent(connection: ConnectionUnderTest) -> None:
+    """Otherwise the sentinel would restart the daemon of a node that has just left the cluster."""
     caller, last = connection.call(), ServiceEnds(stop_node=True)
     caller.socket.sendall(encode(last))
     caller.socket.close()

@@ -1,4 +1,4 @@
-"""The authority of a resource: which replicas accept each other in a real handshake of TLS."""
+"""The CA of a resource: which replicas accept each other in a real TLS handshake."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from quorate.resource_host.facilities.handles import RESPONSE_TIMEOUT_S, Handles
 from quorate.wire.handles import ProcessHandle
 
 
-async def test_answer_of_the_sentinel_counts_if_the_host_could_not_read_it_in_time(tmp_path: Path) -> None:
+async def test_response_of_the_sentinel_counts_if_the_host_could_not_read_it_in_time(tmp_path: Path) -> None:
     """On a busy machine, the host may not run for a while. It must not report that the sentinel is silent."""
     sentinel = SentinelEnd(tmp_path / "holdings.sock")
     client = HandlesClient("shared", tmp_path / "holdings.sock")

@@ -1,4 +1,4 @@
-"""Copies of a program on real nodes. `test_haproxy_recipe.py` has the failures, in the soak."""
+"""Instances of a program on real nodes. `test_haproxy_recipe.py` has the failures, in the soak."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("haproxy", "
 NODES = ("node1", "node2", "node3")
 
 
-def test_stopped_copy_is_replaced_and_a_group_with_copies_can_run_once_again(three_machines: Cluster) -> None:
+def test_stopped_instance_is_replaced_and_a_cloned_group_can_run_once_again(three_machines: Cluster) -> None:
     cli = three_machines.scenario.cli
 
     def running() -> list[str]:
