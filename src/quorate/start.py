@@ -18,7 +18,6 @@ STATUS_COMMAND_PATHS = {
     "quorum show": "/v1/quorum",
     "network list": "/v1/networks",
 }
-"""The REST API path of each status command."""
 
 RESPONSE_TIMEOUT_S = 5.0
 """Timeout in seconds for the daemon's response. After it, the full CLI retries with a longer one."""
@@ -28,7 +27,6 @@ GC_THRESHOLD = 100_000
 
 _OTHER_ENDPOINT = ("QUORATE_ENDPOINT", "QUORATE_PROFILE")
 _OTHER_COLOURS = {"FORCE_COLOR", "TTY_COMPATIBLE"}
-"""Environment variables that can change whether the library `rich` uses colours on a terminal."""
 
 
 def main() -> None:
@@ -76,7 +74,6 @@ def fetch_status_output(argv: list[str]) -> str:
 
 
 def _fetch(path: str, accepted: str) -> str:
-    """GET a path from the local daemon. Raise an exception if the response is incomplete or unexpected."""
     import socket
 
     root = os.environ.get("QUORATE_ROOT", "/")

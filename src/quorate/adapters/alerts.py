@@ -34,7 +34,6 @@ if TYPE_CHECKING:
 
 DELIVERY_TIMEOUT_S: Final = 25.0
 MAX_ERROR_CHARS: Final = 300
-"""Maximum length of an error message that quotes a response or a program's output."""
 MAX_RESPONSE_BYTES: Final = 65_536
 """Maximum number of bytes read from a mail server or webhook, or kept of a program's output."""
 
@@ -60,7 +59,6 @@ class RealAlertSender:
 
 
 def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
-    """Send an email. Authentication requires an encrypted connection."""
     import smtplib  # few clusters send mail
     from email.message import EmailMessage
     from email.utils import formatdate

@@ -26,7 +26,6 @@ CLOUD_FENCE_AGENTS: Final = frozenset(
 )
 """Fence agents that get the proxy settings. Those of on-site devices must not depend on a proxy."""
 MAX_REPORTED_OUTPUT_CHARS: Final = 400
-"""Maximum number of trailing characters of an agent's output in a report."""
 MAX_OUTPUT_BYTES: Final = 1 << 16
 """Number of trailing bytes of an agent's output that are buffered.
 

@@ -42,14 +42,11 @@ from quorate.files.unmounting import unmount_all, with_submounts
 
 SHUTDOWN_CAPABLE_FS_TYPES: Final = frozenset({"ext4", "xfs"})
 SHUTDOWN_MARKER_DIRECTORY: Final = Path("/run/quorate/ended-file-systems")
-"""Directory of marker files for the file systems that were shut down since their last mount."""
 IO_DRAIN_TIMEOUT_S: Final = 5.0
 """Seconds to wait for in-flight writes to reach the device after a shutdown."""
 KILL_GRACE_S: Final = 0.01
-"""Seconds that killed programs get to exit before their file system is shut down."""
 UNMOUNT_RETRY_DELAY_S: Final = 0.1
 MAX_UNMOUNT_ATTEMPTS: Final = 20
-"""Number of unmount attempts. Killed users of a mount may need a moment to exit."""
 
 _SHUT_DOWN: Final = 0x8004_587D
 """The `XFS_IOC_GOINGDOWN` ioctl, which ext4 shares."""

@@ -26,12 +26,10 @@ from quorate.model.base import LocalValue
 MAX_TREE_DEPTH: Final = 100
 """Maximum depth of a tree. It is limited because every ancestor directory stays open."""
 ENTRY_OVERHEAD_BYTES: Final = 512
-"""Bytes charged for each file, directory and symlink, in addition to its content."""
 MAX_XATTR_BYTES: Final = 64 << 10
 """Maximum size of one file's extended attributes. Most file systems allow 4 KiB."""
 
 _NEW: Final = "new"
-"""Name of a new file in its temporary directory."""
 _DIRECTORY: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
@@ -102,7 +100,6 @@ def _walk_tree(root: Path) -> Iterator[_TreeEntry]:
 class _Walk:
     def __init__(self) -> None:
         self._left_bytes = MAX_CHECKPOINT_KIB << 10
-        """Remaining byte budget for names and paths."""
 
     def walk(self, directory: int, name: str, path: str, depth: int) -> Iterator[_TreeEntry]:
         status = _stat_entry(directory, name)

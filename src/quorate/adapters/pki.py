@@ -34,7 +34,6 @@ NODE_CERT_VALIDITY_DAYS: Final = 10 * 365
 CLUSTER_CERT_VALIDITY_DAYS: Final = 800
 """Some browsers accept no server certificate that is valid for more than 825 days."""
 CERT_BACKDATE_HOURS: Final = 24
-"""Hours by which new certificates are backdated, to allow for clock skew."""
 UNLIMITED_VALIDITY: Final = (
     dt.datetime(1970, 1, 1, tzinfo=dt.UTC),
     dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC),

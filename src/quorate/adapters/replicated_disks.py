@@ -101,7 +101,6 @@ def _wait_until_idle(minor: int) -> None:
 
 
 def _kill_users(number: int) -> None:
-    """Kill each process that has the device or one of its files open, in any mount namespace."""
     for process in iter_process_dirs():
         if int(process.name) in {1, os.getpid()}:
             continue

@@ -139,7 +139,6 @@ def _status(unit: str, found: dict[str, str]) -> UnitStatus:
 
 
 def _slice_group(name: str) -> str:
-    """Return the cgroup path of a slice. Its name encodes all parent slices."""
     parts = name.removesuffix(".slice").split("-")
     if parts == ["", ""]:
         return ""
@@ -173,7 +172,6 @@ async def daemon_reload() -> None:
 
 
 async def _systemctl(*arguments: str, timeout_s: float = RESPONSE_TIMEOUT_S) -> str:
-    """Run systemctl and return its output. Retry up to `RESPONSE_TIMEOUT_S` while systemd is unreachable."""
     for _ in range(round(RESPONSE_TIMEOUT_S / RETRY_INTERVAL_S)):
         try:
             return await _run(arguments, timeout_s)

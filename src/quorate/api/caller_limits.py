@@ -26,15 +26,12 @@ THREADS_PER_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 3, Role.OPERATOR: 3, Rol
 THREADS_PER_CALLER: Final = 2
 """Per viewer or operator. One thread remains for the other callers with that role."""
 MAX_OPEN_REQUESTS: Final = 48
-"""Maximum open requests of a viewer or operator on one node, including event streams."""
 MAX_RUNNING_REQUESTS: Final = 4
 """Maximum concurrent requests of a viewer, or concurrent queries of an operator, on one node.
 
 Each can take many megabytes. Also, the CPU share only delays requests that have not started."""
 CPU_SHARE_PER_CALLER: Final = 0.2
-"""Sustained fraction of interpreter time that a viewer or operator may use, in the event loop or in threads."""
 CPU_BURST_ALLOWANCE_S: Final = 1.5
-"""How far a caller may run ahead of the CPU share before requests are delayed, in seconds."""
 _LIMITED: Final = {Role.VIEWER, Role.OPERATOR}
 """Unauthenticated callers are limited per connection. A shared limit could lock out joining nodes."""
 

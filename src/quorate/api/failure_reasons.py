@@ -88,7 +88,6 @@ def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]
 
 
 def _group_of(view: ClusterView, done: ChangeResult) -> str:
-    """Return the ID of the group that a change concerns, or else the changed object's ID."""
     resource = view.resources.get(done.id)
     group = resource.record.group if resource else done.id
     group = (

@@ -29,11 +29,9 @@ CONNECT_TIMEOUT_S: Final = 2.5
 
 No profile allows a longer round trip between two nodes."""
 FORWARD_TIMEOUT_S: Final = 10.0
-"""Timeout for a whole request, including the response, in seconds."""
 MAX_RESPONSE_BYTES: Final = 1 << 20
 
 CertificateFiles = tuple[Path, Path]
-"""The paths of this machine's certificate and private key."""
 
 
 def forwarded_caller(sender: Caller, headers: Mapping[str, str]) -> Caller | None:

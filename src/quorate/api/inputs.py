@@ -23,7 +23,6 @@ from quorate.model.problems import Problem, Refused, error, quote_name, to_cappe
 ValueT = TypeVar("ValueT", bound=Value)
 
 MAX_ERROR_CHARACTERS: Final = 200
-"""Maximum length of the description of one invalid value."""
 MAX_SHOWN_PROBLEMS: Final = 200
 MAX_BODY_VALUES: Final = 5000
 """A command validates all values of a request without yielding to the event loop."""

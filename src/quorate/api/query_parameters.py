@@ -19,7 +19,6 @@ from quorate.model.history.change_id import CHANGE_ID_PATTERN, change_id_time_s
 from quorate.model.problems import Refused, error, quote_name, to_capped_problems
 
 MAX_REASON_CHARACTERS: Final = 1000
-"""Maximum length of a reason. Each change stores its reason in the history, and often in the object too."""
 
 _TEXT: Final = {"type": "string"}
 _FLAG: Final = {"type": "boolean", "default": False}

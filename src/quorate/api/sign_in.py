@@ -39,15 +39,12 @@ BEARER_PREFIX: Final = "Bearer "
 TOKEN_BYTES: Final = 32
 MIN_PASSWORD_LENGTH: Final = 12
 MAX_PENDING_SIGN_INS: Final = 20
-"""Maximum number of sign-ins that wait for a password check."""
 MAX_SIGN_IN_LINKS_PER_MINUTE: Final = 30
-"""Maximum sign-in links per user, node and minute."""
 MAX_CONCURRENT_PASSWORD_CHECKS: Final = 2
 """Each check takes 19 MiB of memory and much CPU time."""
 ATTEMPTS_BEFORE_BACKOFF: Final = 3
 MAX_SIGN_IN_BACKOFF_S: Final = 60
 FAILED_ATTEMPT_TTL_S: Final = 3600.0
-"""An address's failed attempts expire this many seconds after the last one."""
 MAX_TRACKED_ADDRESSES: Final = 1000
 
 

@@ -16,7 +16,6 @@ from quorate.model.base import encode_all_fields
 from quorate.schema.events import Event
 
 KEEPALIVE_INTERVAL_S: Final = 15.0
-"""Interval of keepalive comments on an idle stream, in seconds. They show both sides that the connection works."""
 
 
 def format_event(event: Event) -> bytes:

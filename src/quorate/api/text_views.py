@@ -17,7 +17,6 @@ from quorate.model.base import Value
 from quorate.model.problems import Refused, error, quote_name
 
 MAX_TEXT_LIST_OBJECTS: Final = 500
-"""Maximum number of groups or resources in a list that is returned as text."""
 MAX_TEXT_RESPONSE_CHARS: Final = 64 << 10
 MAX_TERMINAL_WIDTH: Final = 1000
 

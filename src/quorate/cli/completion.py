@@ -24,7 +24,6 @@ LIST_PATHS_BY_METAVAR: Final = {
     "CHECK": "checks",
     "RECEIVER": "alert-receivers",
 }
-"""Maps each metavar to the API path (after `/v1`) that lists such objects."""
 
 
 class ObjectNameType(click.types.StringParamType):

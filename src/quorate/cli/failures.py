@@ -54,7 +54,6 @@ EQUIVALENT_COMMANDS: Final = {
     "fence confirm": "node confirm-off NODE",
     "acl": "user list",
 }
-"""Maps commands that do not exist to their equivalents, both without the leading `quorate`."""
 
 
 def classify_exception(failure: Exception, argv: Sequence[str] = ()) -> tuple[Sequence[Problem], ExitStatus] | None:

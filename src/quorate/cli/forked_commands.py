@@ -28,7 +28,6 @@ MAX_REQUEST_BYTES: Final = 200_000
 NAMESPACES: Final = ("cgroup", "ipc", "uts", "net", "pid", "mnt")
 """The namespaces that a command joins, in order. `mnt` is last, because it changes /proc."""
 PRELOADED_PACKAGES: Final = ("quorate.cli", "quorate.control", "quorate.client", "httpx2", "httpcore2")
-"""The packages that the fork server imports in advance, so that no command has to."""
 
 
 def main(descriptor: int) -> None:
@@ -59,7 +58,6 @@ def _load() -> None:
 
 
 def _serve_request(request: CommandRequest, link: int, output: int, errors: int) -> NoReturn:
-    """Run a command on a machine and report its exit status. Kill it if the caller disconnects."""
     os.dup2(output, 1)
     os.dup2(errors, 2)
     _enter(request.execution_target)

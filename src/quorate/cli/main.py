@@ -38,7 +38,6 @@ HELP_SECTIONS = {
         "resource": "Create and change resources, such as virtual IPs.",
     },
 }
-"""The commands that the help lists with a description, by heading."""
 BRIEF_HELP_SECTIONS = {
     "Setup": ("validate", "token", "quorum", "witness", "fence", "alert", "user", "network"),
     "Configuration": ("config", "diff", "apply"),
@@ -46,7 +45,6 @@ BRIEF_HELP_SECTIONS = {
     "What happened": ("incident", "history", "events"),
     "What would happen": ("what-if", "lab"),
 }
-"""The commands that the help lists by name only, by heading."""
 COMMAND_NAMES = tuple(noun for section in (*HELP_SECTIONS.values(), *BRIEF_HELP_SECTIONS.values()) for noun in section)
 _PACKAGES = {
     "cluster": ("cluster", "quorum", "witness"),
@@ -63,7 +61,6 @@ COMMAND_MODULES = {
     **dict.fromkeys(("user", "console", "token"), "access"),
     "history": "config.history",
 }
-"""The module of each top-level command, by the name of its function."""
 
 
 class LazyRootGroup(click.Group):

@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from quorate.node.validation.joining import RunningCluster
 
 DEFAULT_SSH_COMMAND: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
-"""The default ssh command. With BatchMode, ssh never prompts."""
 
 
 def validate_hosts(_context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]) -> tuple[str, ...]:

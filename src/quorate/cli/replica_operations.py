@@ -117,7 +117,6 @@ def _unfinished_steps_warning(group: str, steps: list[str]) -> Problem:
 
 
 def _wait_for_replicas(session: Session, group: str) -> ReplicationView:
-    """Wait until no replica is still catching up with the new primary, or until the timeout."""
     deadline_s = time.monotonic() + session.timeout_s
     while True:
         found = fetch_replicas(session, group)

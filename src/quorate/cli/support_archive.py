@@ -46,7 +46,6 @@ COLLECTED_API_PATHS: Final[tuple[tuple[str, type[Value]], ...]] = (
     ("alerts", AlertList),
     ("alert-receivers", AlertReceiverList),
 )
-"""The API paths whose responses go into the bundle, each with its type."""
 
 
 class SupportArchive(MutableState):
@@ -109,7 +108,6 @@ class SupportArchive(MutableState):
             self.files[f"{node}/logs/{name}"] = b"".join(texts)
 
     def _timeline(self) -> Iterator[str]:
-        """Yield the log lines of all daemons and sentinels, sorted by time on this machine's clock."""
         lines = list[tuple[float, str, str]]()
         for name, text in self.files.items():
             node, _, log = name.partition("/logs/")
@@ -167,7 +165,6 @@ def now_s() -> float:
 
 
 def _parse_log_line(line: bytes) -> tuple[float, str] | None:
-    """Return the time and text of a daemon's or sentinel's log line, or None for any other line."""
     try:
         if not line.startswith(b"{"):
             stamp, _, words = line.decode(errors="replace").partition(" ")

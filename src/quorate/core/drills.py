@@ -30,9 +30,7 @@ from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 from quorate.model.text.formatting import format_duration_ms, pluralize
 
 DRILL_TIMEOUT_S: Final = 240.0
-"""A drill has failed if the cluster has not recovered after this many seconds."""
 CRASH_DRILL_TIMEOUT_S: Final = 30.0
-"""Seconds that a crash drill waits for the resource to fail after its processes were killed."""
 SECONDS_PER_DAY: Final = 86_400.0
 
 

@@ -152,7 +152,6 @@ class ServicesDemo(Demo):
     # ---------------------------------------------------------------- start
 
     def _install(self) -> None:
-        """Build the Debian package, and install it and the services' configuration on every machine."""
         lab = self.scenario.lab
         self.say("three machines with systemd have started; building the Debian package")
         shared = lab.directory / SHARED_DIRECTORY
@@ -174,7 +173,6 @@ class ServicesDemo(Demo):
         self.say("Quorate is installed on all machines")
 
     def _set_up_disks(self, stack: ExitStack) -> None:
-        """Attach two disks to all machines, and set up a power switch that can fence each machine."""
         lab = self.scenario.lab
         self.binaries = self._shell("node1", CREATE_DATABASE_SCRIPT).split()[-1]
         self.disks = SharedDisks(lab, [service.group for service in SERVICES_WITH_DISKS])
@@ -223,7 +221,6 @@ class ServicesDemo(Demo):
     def _create_resource(
         self, group: str, part: str, type_name: str, settings: Sequence[str], needs: Sequence[str] = ()
     ) -> list[str]:
-        """Create a resource that depends on the resources `needs`. Return its name, as a list."""
         name = f"{group}-{part}"
         argv = [word for setting in settings for word in ("--set", setting)]
         if needs:
@@ -236,7 +233,6 @@ class ServicesDemo(Demo):
     def _step(
         self, title: str, act: Callable[[], float], services: tuple[DemoService, ...], max_outage_ms: float
     ) -> None:
-        """Inject a failure, wait until all services respond again, and print the downtime of each."""
         echo("")
         self.say(title)
         before = self._owners()
@@ -261,7 +257,6 @@ class ServicesDemo(Demo):
         return began_s
 
     def _shut_down(self, machine: str) -> float:
-        """Shut a machine down as `systemctl reboot` does, and return when it is off."""
         lab = self.scenario.lab
         began_s = boot_time_s()
         self._shell(machine, "systemctl poweroff")

@@ -11,7 +11,6 @@ from quorate.runtime.overriding import override
 STORAGE_CLAIM_ALLOWANCE_MS = 600.0
 """Extra failover time, in ms, because a node must first claim the quorum storage and start its etcd member."""
 MAX_COLD_START_MS = 15_000.0
-"""Maximum milliseconds for a cold start: both nodes lose power, one starts, and the group runs again."""
 
 
 class TwoNodeDemo(WebServerDemo):

@@ -16,7 +16,6 @@ CGROUP_ROOT: Final = Path("/sys/fs/cgroup")
 SANDBOX_CGROUP_PREFIX: Final = "sandbox-"
 """The name prefix of a cgroup that holds all processes of one resource."""
 _REMOVED: Final = frozenset({errno.ENOENT, errno.ENODEV})
-"""Errnos that mean that the cgroup was removed before or during the access."""
 
 
 @functools.cache

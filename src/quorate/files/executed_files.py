@@ -42,7 +42,6 @@ _NO_PROGRAM: Final = re.compile(r"-.*|\w+=.*|[0-9][\w.,-]*|exec|", re.DOTALL)
 _SIMPLE_COMMAND: Final = re.compile(r"""(?:[^;&|'"\\]|(?<=>)[&|]|&(?=>)|\\.|'[^']*'?|"(?:[^"\\]|\\.)*"?)+""")
 _SUBSTITUTION: Final = re.compile(r"\$\([^()]*\)|`[^`]*`")
 _EXPANDED: Final = re.compile(r"[$`]|^[~(<>{]")
-"""Matches words that need shell expansion."""
 
 
 def read_shebang(program: Path) -> list[str]:

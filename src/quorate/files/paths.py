@@ -23,7 +23,6 @@ from pathlib import Path
 from typing import Final
 
 MAX_SYMLINKS: Final = 40
-"""Maximum number of symlinks followed in one path, as in the kernel."""
 _DIRECTORY: Final = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _OWN_CODE: Final = os.stat(__file__)  # noqa: PTH116 - see above
 _KINDS: Final = {

@@ -28,7 +28,6 @@ PERMISSION_DIRECTORY: Final = Path("/run/quorate/may-run")
 STOP_LIST_DIRECTORY: Final = Path("/run/quorate/must-stop")
 UNIT_DIRECTORY: Final = Path("/etc/systemd/system")
 BLOCKING_DROP_IN_NAME: Final = "~former-cluster.conf"
-"""The drop-in that keeps a unit from starting after this machine has left its cluster."""
 
 _CONDITION_TEXT: Final = """\
 # Written by Quorate: {unit} is a resource of the cluster, so only the cluster starts this unit.

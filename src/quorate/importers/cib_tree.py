@@ -25,7 +25,6 @@ CONTAINER_TAGS: Final = frozenset(
 )
 """Elements with no meaning of their own. The report lists their contents instead."""
 IGNORED_ATTRIBUTES: Final = frozenset({"id", "description"})
-"""Attributes that any element can have, and that have no effect."""
 
 
 class CibElement(BaseSourceItem):

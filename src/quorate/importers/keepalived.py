@@ -34,7 +34,6 @@ VRRP_VALUE_KEYWORDS: Final = {
 VRRP_FLAG_KEYWORDS: Final = {
     *("vmac_xmit_base", "accept", "native_ipv6", "vrrp_skip_check_adv_addr", "enable_script_security"),
 }
-"""Statements without a value that concern only keepalived's protocol."""
 FAILBACK_SETTINGS: Final = ("auto_failback_type", "failback_stable_s")
 ROUTE_RESOURCE_TYPE: Final = "ocf:heartbeat:Route"
 ROUTE_KEYWORDS: Final = {
@@ -45,9 +44,7 @@ ROUTE_KEYWORDS: Final = {
     "src": "source",
     "table": "table",
 }
-"""The parameters of the Route agent, by route keyword."""
 MAX_PREEMPT_DELAY_S: Final = 1000
-"""The maximum preempt_delay that keepalived allows."""
 
 
 def import_keepalived(text: str, name: str) -> ImportResult:
@@ -78,7 +75,6 @@ def import_keepalived(text: str, name: str) -> ImportResult:
 
 
 def _add_instance(drafts: DraftConfiguration, instance: Statement, tracking: CheckBuilder) -> str:
-    """Add a group for a vrrp_instance, and return its name, or "" if the instance has no address."""
     report, interface = drafts.report, instance.last("interface")
     device = interface.take() if interface is not None else ""
     entries = instance.entries("virtual_ipaddress", "virtual_ipaddress_excluded")
@@ -195,7 +191,6 @@ def _add_sync_group(
 
 
 def _report_other(report: ImportReport, statement: Statement) -> None:
-    """Report a keepalived statement that is not imported, with specific advice where there is any."""
     name = statement.parent_title
     if statement.name in VRRP_VALUE_KEYWORDS:
         statement.take()

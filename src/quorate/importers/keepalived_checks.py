@@ -109,7 +109,6 @@ def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSet
 
 
 def _plain_argv(command: str) -> list[str]:
-    """Split a command into argv. Return [] if it needs a shell."""
     try:
         argv = shlex.split(command)
     except ValueError:

@@ -131,7 +131,6 @@ def _syntax_error(line: int, problem: str) -> Refused:
 
 
 def _lines(text: str) -> Iterator[tuple[int, str]]:
-    """Yield the lines without comments. A comment starts with `#` or `!`, except inside a word or quotes."""
     for number, line in enumerate(text.splitlines(), 1):
         kept, quote = [], ""
         for place, character in enumerate(line):

@@ -50,10 +50,8 @@ DEFAULT_DIFFERENCE_NOTES: Final = (
     "Without on-fail, a resource that does not stop is killed, or its group waits. Its node is not fenced.",
     "A group does not move only to spread the load.",
 )
-"""How Quorate's defaults differ from Pacemaker's."""
 PING_AGENTS: Final = ([("ocf", "ping")], [("ocf", "pingd")])
 ALERT_AGENT_USER: Final = "hacluster"
-"""The user that Pacemaker runs alert agents as."""
 
 
 def import_pacemaker(data: bytes, name: str, find_type: ResourceTypeLookup) -> ImportResult:
@@ -87,8 +85,6 @@ def import_pacemaker(data: bytes, name: str, find_type: ResourceTypeLookup) -> I
 
 
 class _ResourceReader:
-    """Reads the resources of a CIB into groups, and collects its fence devices."""
-
     def __init__(self, cib: CibElement, find_type: ResourceTypeLookup) -> None:
         self._cib, self._find_type, self._report = cib, find_type, ImportReport(cib)
         self.drafts, self.members = DraftConfiguration(self._report), ConvertedResources()
@@ -237,7 +233,6 @@ class _ResourceReader:
 # Pacemaker passes its data in environment variables, while Quorate passes different data as JSON on standard input. So
 # the program must be adapted, and the report says so.
 def _convert_alerts(report: ImportReport, section: CibElement) -> dict[str, AlertReceiverEntry]:
-    """Convert the CIB's `alerts` section into Quorate alert receivers, by name."""
     found, names = {}, NameAllocator()
     for alert in section.all("alert"):
         enabled = read_nvpairs(report, "meta_attributes", alert).get("enabled")

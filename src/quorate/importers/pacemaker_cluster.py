@@ -21,7 +21,6 @@ INTERNAL_OPTIONS: Final = {
     *("transition-delay", "crmd-transition-delay", "transition-idle-timeout", "cluster-ipc-limit", "batch-limit"),
     *("pe-warn-series-max", "pe-input-series-max", "pe-error-series-max", "stop-orphan-actions", "concurrent-fencing"),
 }
-"""Options that concern only Pacemaker's own daemons, whatever their values."""
 EQUIVALENT_OPTION_VALUES: Final = {
     "no-quorum-policy": ("stop",),
     "placement-strategy": ("default",),
@@ -37,7 +36,6 @@ EQUIVALENT_OPTION_VALUES: Final = {
     "enable-acl": FALSE_VALUES,
     "shutdown-lock": FALSE_VALUES,
 }
-"""Option values, in lowercase, that match Quorate's own behavior."""
 TYPES_WITHOUT_FENCING: Final = ("ip_address", "postgresql", "redis", "ocf-replicated:")
 """Prefixes of the types that need only lease expiry, not fencing, before they start elsewhere."""
 

@@ -228,7 +228,6 @@ def _steps(constraint: CibElement) -> list[OrderStep]:
 
 
 def _start_after(drafts: DraftConfiguration, constraint: CibElement, first: str, then: str, *, optional: bool) -> None:
-    """Make resource `then` start after resource `first`."""
     report, group, other = drafts.report, drafts.group_of(then), drafts.group_of(first)
     if drafts.depends_on(first, then) if group == other else drafts.waits_for(other, group):
         report.mark_changed(constraint, warning("import_cycle", name=constraint.title, first=first, then=then))

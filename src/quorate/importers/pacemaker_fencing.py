@@ -75,7 +75,6 @@ def convert_fence_devices(
 def _convert_device(
     report: ImportReport, primitive: Primitive, options: NvPairs, nodes: list[str]
 ) -> CibFenceDevice | None:
-    """Convert a stonith primitive. Report it and return None if it is disabled or unsupported."""
     element, given, meta = primitive.element, primitive.parameters(), primitive.meta()
     if element.parent is not None and element.parent.tag == "clone":
         element = element.parent  # without the device, its clone is empty

@@ -47,7 +47,6 @@ UNUSED_OPERATIONS: Final = {"meta-data", "methods", "validate-all", "reload", "r
 CLONE_ACTIONS: Final = {"promote", "demote", "notify"}
 MIGRATION_ACTIONS: Final = {"migrate_to", "migrate_from"}
 STOP_ON_FAIL_ACTIONS: Final = {"fence": "fence", "block": "hold"}
-"""Maps on-fail values to stop_failure_action values."""
 PRIMARY_ROLES: Final = ("Promoted", "Master")
 
 
@@ -160,7 +159,6 @@ def _is_called(builder: ResourceBuilder, action: str) -> bool:
 
 
 def _add_monitor(builder: ResourceBuilder, operation: CibElement) -> bool:
-    """Import the monitor interval. If that is impossible, report the operation and return False."""
     report = builder.report
     if builder.draft.type == REPLICATED_DISK_TYPE:  # the type checks both replicas every second
         report.mark_unused(operation, f"which resource {builder.name} does not use")

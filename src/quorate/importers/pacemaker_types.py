@@ -41,7 +41,6 @@ UMBRELLA_UNITS: Final = {
 }
 """Debian's umbrella units, which only start other units, each with the unit that runs the service."""
 STANDALONE_PACEMAKER_AGENTS: Final = {"Dummy", "Stateful"}
-"""The agents of the provider `pacemaker` that work without Pacemaker."""
 COMMON_PROPERTIES: Final = {one.name: one for one in RESOURCE_PROPERTIES}
 
 
@@ -321,7 +320,6 @@ def _apply_conversion(
 
 
 def _complete_machine(builder: ResourceBuilder, primitive: Primitive, given: NvPairs) -> None:
-    """Add a virtual machine's domain name and its live migration URI."""
     definition = given["config"]
     domain = PurePosixPath(definition.value).stem
     builder.set_property(definition.part, "domain", domain)

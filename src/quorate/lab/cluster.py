@@ -47,7 +47,6 @@ from quorate.runtime.clock import boot_time_s
 
 LOCK_TIMEOUT_S: Final = 10.0
 ALL_OTHERS_KEYWORD: Final = "others"
-"""In a partition command, the keyword for all machines except the other one named."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -70,7 +70,6 @@ def _written(file: BinaryIO) -> bytes:
 
 @functools.cache
 def _fork_server() -> socket.socket:
-    """Start the fork server, which imports `quorate` once. Return the socket for sending commands."""
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with there:
         argv = python_module_argv("quorate.cli.forked_commands", str(there.fileno()))

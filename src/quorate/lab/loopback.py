@@ -31,7 +31,6 @@ WEAK_ISOLATION_WARNING: Final = (
     "Weak isolation: this machine forbids PID namespaces, so a program could outlive its node. Only a lab allows this."
 )
 POWER_OFF_TIMEOUT_S: Final = 10.0
-"""Timeout for killing all processes of a node. A process that is blocked in the kernel does not exit."""
 _ON: Final = "on"
 
 

@@ -18,7 +18,6 @@ from quorate.adapters import file_systems
 
 IMAGE_FILE: Final = "disk.img"
 DISK_SIZE_BYTES: Final = 8 << 30
-"""The size of a disk. The image is sparse."""
 MOUNT_POINT: Final = Path("/run/lab/disk")
 MOUNT_OPTIONS: Final = (
     "loop",

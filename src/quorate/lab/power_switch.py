@@ -58,7 +58,6 @@ def run_power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[N
 
 
 def _handle_request(lab: Lab, power_off: Callable[[str], object], action: str, name: str) -> str:
-    """Return the machine's power state after the request."""
     if action == "monitor":
         return "on"
     machine = lab.machine(name)

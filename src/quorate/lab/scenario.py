@@ -38,10 +38,8 @@ CLI_ARGV = commands.QUORATE_ARGV
 PYTHON = "/usr/bin/python3" if Path("/usr/bin/python3").exists() else sys.executable
 _SERVE_AS_NODE = read_script(__file__, "serve-as-node", MACHINE_ENVIRONMENT=MACHINE_ENV_VAR)
 WEB_SERVER_ARGV = (PYTHON, "-I", "-S", str(Path(__file__).with_name("web_server.py")))
-"""The web server's argv, without its address and port."""
 SERVER_SCRIPT = b"web_server.py"
 MAX_CMDLINE_BYTES = 1 << 16
-"""More than the length of any lab process's command line."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,9 +22,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 DEVICE_DIRECTORY: Final = "/run/disks"
-"""The directory in which every machine sees the disks by name."""
 SHARED_DISK_SIZE_BYTES: Final = 512 << 20
-"""The size of a disk. The image is sparse."""
 COMMAND_TIMEOUT_S: Final = 60.0
 
 _SHOW: Final = read_script(__file__, "show-disk")
@@ -42,7 +40,6 @@ class SharedDisks:
         self.lab = lab
         self._images = {disk: lab.directory / f"{disk}.disk" for disk in disks}
         self._devices: dict[str, dict[str, str]] = {}
-        """The devices of each powered-on machine, by disk name."""
         self._power = threading.Lock()
         for image in self._images.values():
             CleanupLedger(lab.directory / LEDGER_FILE).record_disk(image)

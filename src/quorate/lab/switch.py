@@ -18,7 +18,6 @@ from quorate.lab.plan import LabError, Machine, Network
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 CommandWrapper = Callable[[Sequence[str]], list[str]]
-"""Wraps a command so that it runs in a machine's network namespace."""
 
 _RULES: Final = """
 table bridge lab {

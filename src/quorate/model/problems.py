@@ -24,7 +24,6 @@ MAX_REPORTED_PROBLEMS: Final = 10
 MAX_DISPLAYED_NAME_LENGTH: Final = 64
 """Maximum number of characters of a name that are shown or compared."""
 MAX_SUGGESTION_CANDIDATES: Final = 200
-"""Maximum number of candidates for a suggestion that get the cheap comparison (`quick_ratio`)."""
 MAX_FULL_NAME_COMPARISONS: Final = 8
 """Maximum number of candidates for a suggestion that get the full comparison, which can take milliseconds each."""
 

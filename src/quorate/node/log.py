@@ -23,7 +23,6 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
 LEVELS: Final = ("trace", "debug", "info", "warning", "error")
-"""The log levels, from the most verbose to the most severe."""
 
 DEFAULT_LEVEL: Final = 3
 """A cluster's default `log_level`. The values 5 to 1 stand for the levels in `LEVELS`, and 0 for no logging."""

@@ -122,7 +122,6 @@ The coordinator assigns all groups of a lost node in one transaction, just when 
 
 
 MAX_READ_ATTEMPTS: Final = 3
-"""How many times a read is sent. The first attempts may be lost if etcd's leader dies."""
 
 
 async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> ResponseOutcome:
@@ -151,7 +150,6 @@ async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> Respon
 
 
 RESEND_AT_TIMEOUT_FRACTIONS: Final = (0.25, 0.35)
-"""The fractions of its timeout after which a transaction without a response is sent again."""
 
 
 async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> CommitResult:

@@ -12,7 +12,6 @@ from quorate.output.times import format_utc_time
 from quorate.schema.checks import CheckList, CheckView
 
 MAX_LISTED_NODES: Final = 5
-"""If more nodes have the same result, only their number is shown."""
 
 
 def checks_table(found: CheckList) -> Table:

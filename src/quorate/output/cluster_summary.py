@@ -18,9 +18,7 @@ from quorate.schema.previews import FailureImpactView, Forecast
 
 LAGGING_DATA_AGE_S: Final = 3.0
 STALE_DATA_AGE_S: Final = 10.0
-"""The age from which a page warns that its data is stale."""
 GROUP_START_GRACE_S: Final = 10.0
-"""How long a newly assigned group is shown as starting before its new owner reports that state."""
 MAX_VOTER_DOTS: Final = 9
 """Maximum number of voters that are drawn as dots. More are shown as numbers."""
 

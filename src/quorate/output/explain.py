@@ -11,7 +11,6 @@ from quorate.schema.explanations import GroupExplanation, NodeExplanation, Resou
 
 
 def _page(headline: str, *sections: Section) -> Page:
-    """Empty sections and repeated sentences are dropped."""
     found, told = [Section(sentences=(headline,))], set[str]()
     for section in sections:
         sentences = tuple(one for one in dict.fromkeys(section.sentences) if one not in told)

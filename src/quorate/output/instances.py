@@ -7,7 +7,6 @@ from quorate.output.page import Section, Table
 from quorate.schema.objects import ClonedGroupView, GroupView
 
 MAX_INSTANCE_ROWS = 8
-"""With more nodes than this, nodes in the same state share a row."""
 
 
 def location_text(group: GroupView) -> str:

@@ -66,8 +66,6 @@ class _ReadOnlyMounts(MemoryMounts):
 
 
 class _ReadOnlyContext(RecordingContext):
-    """A context whose facilities can inspect this node, but refuse to change it."""
-
     def __init__(self, request: PreflightRequest) -> None:
         super().__init__(request.properties, {})
         self.name, self.node = request.name, request.node

@@ -14,7 +14,6 @@ MIN_OUTAGE_GAP_S: Final = 1.0
 OUTAGE_MISSED_RENEWALS: Final = 3
 """A gap between lease renewals is a network outage if it exceeds this many usual gaps, and `MIN_OUTAGE_GAP_S`."""
 RENEWAL_GAP_SAMPLE_COUNT: Final = 9
-"""The usual gap between lease renewals is the median of this many recent ones."""
 OUTAGE_RECOVERY_GRACE_S: Final = 5.0
 """Extra seconds after a network outage for an election, a new iSCSI session, or a primary to drop its standbys."""
 

@@ -19,7 +19,6 @@ from quorate.wire.program_requests import (
 )
 
 FORWARDED_PATH_PREFIXES: Final = ("/v1/keys", "/v1/locks", "/v1/node-attributes/", "/v1/pacemaker-status")
-"""The path prefixes that the daemon handles."""
 
 
 class ProgramApi:

@@ -67,10 +67,8 @@ from quorate.wire.host_names import DEDICATED_HOST_PREFIX
 from quorate.wire.lease_page import LeaseReader
 
 RESOURCE_CLOSE_TIMEOUT_S: Final = 5.0
-"""How long an exiting host waits for the resources that are being closed."""
 
 MIN_IMPORT_TIMEOUT_S: Final = 30.0
-"""The minimum timeout for importing a resource type, which is slow on a busy machine."""
 
 
 class ResourceHostRunner:
@@ -122,7 +120,6 @@ class ResourceHostRunner:
             self.inventory, self._command, self._requests.on_connected, self.known_secrets.mask_report
         )
         self._sockets: dict[str, ProgramSocket] = {}
-        """The socket of each resource through which its programs reach the cluster."""
         self.start_notes = StartMarkerStore(settings.start_notes, settings.socket.parent, settings.name)
         self._leftovers = StrayResourceCleaner(self.start_notes, self._handles, self._run_agent, self._server.broadcast)
         self.secret_keys: SecretKeys = read_keyring_file(settings.secret_keys)
@@ -377,7 +374,6 @@ class ResourceHostRunner:
             self._spawn(instance.close(deleted=command.deleted))
 
     def _change_state(self, command: channel.Online | channel.Offline | channel.Terminate) -> None:
-        """Execute a start or stop command once the resource is open. Reject it if its fencing token is stale."""
         resource_id = command.resource_id
         opening = self._opening.get(resource_id)
         if opening is not None:

@@ -27,7 +27,6 @@ MAX_MASKED_VALUES_PER_SECRET: Final = 4
 MAX_LOG_LENGTH: Final = 500
 """The maximum length of a log line from a resource type, in characters (behaviours 04 §4)."""
 MAX_DETAIL_LENGTH: Final = 2000
-"""The maximum length of a resource's status detail, in characters."""
 _EMPTY_MASK: Final = SecretMask()
 
 

@@ -23,7 +23,6 @@ from quorate.wire.handles import OtherHandle
 
 STOP_RETRY_INTERVAL_S: Final = 2.0
 MAX_CONCURRENT_STOPS: Final = 16
-"""The maximum number of agents that stop concurrently after the lease has expired."""
 
 AgentRunner = Callable[[channel.Open, AgentAction], Awaitable[str]]
 """Runs an OCF agent action. Returns a description of the resource if it is active, else "". May raise anything."""

@@ -24,13 +24,9 @@ from quorate.adapters.process.requests import HELPER_CGROUP_ENV_VAR
 from quorate.adapters.program_cgroups import RESOURCE_HOSTS_CGROUP, LimitsUnavailable, initial_controllers
 
 MAX_PROCESSES: Final = 200
-"""The maximum number of processes and threads of the host, including those that the type's code spawns."""
 MAX_MEMORY_BYTES: Final = 1 << 30
-"""The RLIMIT_DATA of each process. If the code needs more, it gets a MemoryError."""
 CGROUP_PREFIX: Final = "quorate-type-"
-"""The name prefix of these cgroups."""
 STALE_CGROUP_AGE_S: Final = 60.0
-"""The age at which an empty cgroup counts as stale rather than new."""
 KILL_TIMEOUT_S: Final = 1.0
 """The timeout for killed processes to exit."""
 
@@ -84,7 +80,6 @@ class TypeLimits:
 
 
 def _remove_stale_cgroups(parent: Path) -> None:
-    """Remove the cgroups of hosts that were killed and never restarted. Cgroups with processes stay."""
     for cgroup in parent.glob(f"{CGROUP_PREFIX}*"):
         with contextlib.suppress(OSError):
             if time.time() > cgroup.stat().st_mtime + STALE_CGROUP_AGE_S:  # noqa: TID251 - as in the times of files

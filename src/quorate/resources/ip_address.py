@@ -37,7 +37,6 @@ from quorate.sdk.resource_type import (
 )
 
 NODE_CHECK_PROBE_TIMEOUT_MS: Final = 300
-"""The maximum duration of the duplicate address probe in `check_node`."""
 ARP_MODE_CONDITION: Final = ("mode", ("arp",))
 
 MANIFEST: Final = Manifest(

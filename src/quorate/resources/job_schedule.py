@@ -19,7 +19,6 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.job_runs import MAX_STORED_RUNS, JobRuns, RunCause
 
 LATE_RUN_THRESHOLD_S: Final = 5.0
-"""A run that starts more than this long after its scheduled time is shown as late."""
 MAX_RUN_ATTEMPTS: Final = 3
 """The maximum number of starts for one scheduled run. A job that crashes its node must not be retried forever."""
 LOCALTIME_PATH: Final = Path("/etc/localtime")

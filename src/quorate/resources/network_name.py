@@ -35,7 +35,6 @@ MAX_BACKOFF_S: Final = 300.0
 REFRESH_INTERVAL_S: Final = 600.0
 """The interval at which a successful update is repeated, in case the record was changed externally."""
 DNS_SERVER_TIMEOUT_S: Final = 15
-"""Seconds that `nsupdate` waits for the DNS server."""
 NSUPDATE_TIMEOUT_MS: Final = 20_000
 
 NSUPDATE_SCRIPT: Final = read_script(__file__, "nsupdate", UPDATE_LIMIT_S=DNS_SERVER_TIMEOUT_S)
@@ -246,7 +245,6 @@ class NetworkName(ResourceType):
                 pause_s = MIN_BACKOFF_S
 
     async def _send(self, settings: Settings, *changes: str) -> str:
-        """Send one update to the DNS server. Return why it failed, or "" if the server accepted it."""
         zone = (f"zone {settings.zone}",) if settings.zone else ()
         commands = "\n".join((f"server {settings.server} {settings.port}", *zone, *changes, "send"))
         try:

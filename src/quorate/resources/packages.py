@@ -13,7 +13,6 @@ RHEL_PACKAGE_NAMES: Final = {
     "libvirt-clients": "libvirt-client",
     "redis-server": "valkey",
 }
-"""The packages that have another name on RHEL and Fedora than on Debian and Ubuntu."""
 
 
 def install_hint(*packages: str, system: Mapping[str, str] | None = None) -> str:

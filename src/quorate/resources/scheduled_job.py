@@ -36,7 +36,6 @@ from quorate.sdk.stored_values import NotStored
 CLOCK_RECHECK_INTERVAL_S: Final = 30.0
 """The system clock can be stepped, so the job rechecks it at least this often."""
 MAX_CLOCK_BEHIND_S: Final = 300.0
-"""If the clock is this far behind the start of the run history, the job reports why it does not run."""
 STORE_RETRY_INTERVAL_S: Final = 2.0
 
 MANIFEST: Final = Manifest(

@@ -48,7 +48,6 @@ class PortChecker:
         self._resolved: dict[str, list[str]] | None = None
         self._usable_at_start = set[str]()
         self._own = set[str]()
-        """The sockets that were found in the server's processes."""
 
     async def node_check(self) -> NodeCheck:
         """Check that no other program uses one of the ports."""

@@ -25,9 +25,7 @@ from quorate.sdk.outside_process import OutsideProcess
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 MAX_COMMAND_CHARACTERS: Final = 200
-"""The maximum length of a command line in a message."""
 QUORATE_MODULE_PREFIX: Final = "quorate."
-"""A substring of the command line of every Quorate process."""
 
 
 def find_unmanaged_process(

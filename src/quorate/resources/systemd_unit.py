@@ -28,7 +28,6 @@ _OTHER_KINDS: Final = {
     "target": "use one resource for each of its services (systemctl list-dependencies {}.target)",
     **dict.fromkeys(("device", "scope", "slice", "swap"), "use the service that needs it"),
 }
-"""What to use instead of a unit that is not a service, by unit type."""
 
 
 class SystemdUnit(ResourceType):

@@ -37,7 +37,6 @@ VIRSH_TIMEOUT_MS: Final = 60_000
 MIGRATION_TIMEOUT_MS: Final = 3_600_000
 STATE_POLL_INTERVAL_S: Final = 0.1
 MIGRATION_MARKER_OPTIONS: Final = ("--uri", MIGRATION_MARKER_URI)
-"""The virsh options that select the migration marker in a domain's metadata."""
 
 MANIFEST: Final = Manifest(
     name="virtual_machine",

@@ -24,7 +24,6 @@ from quorate.runtime.tls_socket import patch_socket_leak
 importlib.import_module("httpcore2")
 
 _deadline_s: Final = ContextVar[float | None]("end_s", default=None)
-"""Deadline of this thread's blocking request."""
 
 
 class HttpClient:

@@ -20,7 +20,6 @@ MIN_BACKOFF_S: Final = 0.25
 MAX_BACKOFF_S: Final = 30.0
 """Maximum restart backoff. The delay doubles with each error that occurs soon after a start."""
 FAILURE_TTL_S: Final = 600.0
-"""Seconds for which a task's last error is reported as a problem."""
 
 log: Final = logging.getLogger("quorate.tasks")
 _running: Final = set[asyncio.Task[Any]]()

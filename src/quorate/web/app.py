@@ -221,7 +221,6 @@ class Console:
         )
 
     async def _problem_panel(self, session: str, summary: ClusterSummary, group: GroupView) -> ProblemPanel | None:
-        """Return None if the group has been deleted in the meantime."""
         path = f"/v1/groups/{quote(group.name)}/explanation"
         try:
             found = await self._daemon.read(session, path, GroupExplanation)
@@ -408,7 +407,6 @@ class Console:
 
 
 async def _read_log(daemon: DaemonClient, session: str, resource: ResourceView, lines: int = MAX_LINES) -> ResourceLog:
-    """Return a resource's newest log lines. Raises RequestFailed."""
     path = f"/v1/resources/{quote(resource.full_name, safe='')}/log"
     return await daemon.read(session, path, ResourceLog, limit=str(lines))
 
@@ -416,7 +414,6 @@ async def _read_log(daemon: DaemonClient, session: str, resource: ResourceView, 
 async def _log_tail(
     daemon: DaemonClient, session: str, summary: ClusterSummary, resource: ResourceView | None
 ) -> LogExcerpt | None:
-    """Return the last log lines of `resource`, or None if it is None or the user only has the viewer role."""
     if resource is None or summary.me.role == "viewer":
         return None
     found = None

@@ -39,7 +39,6 @@ from quorate.web.renderer import Renderer
 from quorate.web.wizards import WizardPages
 
 ALL_SETTINGS_PLACEHOLDER: Final = "several"
-"""Stands in for the setting's name in the path of the dialog that edits all settings."""
 
 
 class ChangePages:
@@ -104,7 +103,6 @@ class ChangePages:
         return await self._dialogs.respond(session, summary, dialog, form)
 
     async def _type(self, session: str, name: str) -> TypeView | None:
-        """Return None if this node does not have the resource type. The dialog then reports the error."""
         if not name:
             return None
         with contextlib.suppress(RequestFailed):

@@ -130,7 +130,6 @@ class DaemonClient:
         body: bytes | None = None,
         changes: bool = False,
     ) -> bytes:
-        """If the request `changes` something, a lost response is reported as an unknown outcome."""
         headers = {"authorization": f"Bearer {session}"} if session else {}
         request = HttpRequest(
             method,

@@ -33,7 +33,6 @@ from quorate.web.results import OperationResult, RecentResults
 CHANGE_WAIT_S: Final = 1.0
 """How long to wait for a change, so that a quick one has taken effect when the next page appears."""
 CHANGE_FOLLOW_TIMEOUT_S: Final = "15"
-"""How many seconds the console follows a slower change, to show its result on later pages."""
 ROLES: Final = ("viewer", "operator", "administrator")
 
 
@@ -188,7 +187,6 @@ def _has_required_role(summary: ClusterSummary, dialog: Dialog) -> bool:
 
 
 def _field_of(problem: Problem, names: AbstractSet[str]) -> str:
-    """Return the name of the form field that a problem concerns, or "" if there is none."""
     places = (problem.where, *reversed(problem.where.split(".")))  # such as `changes.0.possible_owners.1`
     places = ("node_values",) if OVERRIDE_SEPARATOR in problem.where else places
     return next((name for place in places for name in (SETTING_FIELD_PREFIX + place, place) if name in names), "")

@@ -8,7 +8,6 @@ from typing import Final
 from markupsafe import Markup
 
 ROW_HEIGHT_PX: Final = 52
-"""The height of a table row next to the dependency diagram."""
 LANE_WIDTH_PX: Final = 18
 
 

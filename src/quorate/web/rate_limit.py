@@ -10,13 +10,11 @@ import asyncio
 from typing import Final
 
 DEFAULT_TIME_SHARE: Final = 0.02
-"""Maximum sustained fraction of the daemon's time that requests to one API endpoint may use."""
 WORKER_TIME_SHARES: Final = {"/v1/forecast": 0.1}
 """Time shares of the endpoints that a worker process computes. Their time includes the worker's startup."""
 MAX_REQUEST_COST_S: Final = 5.0
 """Maximum time charged for one request. A slower one was blocked, e.g. waiting for quorum, not computing."""
 BURST_ALLOWANCE_S: Final = 30.0
-"""Burst allowance: an endpoint is throttled only once its accumulated delay exceeds this."""
 ViewKey = tuple[str, ...]
 """The path and query parameters of an API request."""
 

@@ -18,7 +18,6 @@ from quorate.schema.changes import ChangeResponse
 from quorate.web.daemon_client import RequestFailed
 
 RESULT_TTL_S: Final = 60.0
-"""How long pages show a result."""
 
 
 class OperationResult(LocalValue):

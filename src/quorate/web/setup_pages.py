@@ -64,7 +64,6 @@ class SetupPages:
         return self._renderer.show("fencing.html", session, summary, "settings", content=found)
 
     async def _if_allowed(self, session: str, path: str, kind: type[V]) -> V | None:
-        """Return None if the user lacks access, or if the node cannot serve the request now."""
         try:
             return await self._daemon.read(session, path, kind)
         except RequestFailed:

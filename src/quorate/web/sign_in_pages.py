@@ -19,7 +19,6 @@ from quorate.wire.console_connection import bind_session_to_address, cookie_of
 SESSION_COOKIE_NAME: Final = "__Host-quorate"
 
 SAVED_FIELD_PREFIX: Final = "typed."
-"""Name prefix of the fields that the user had filled in before the session expired."""
 UNSAVED_FIELDS: Final = frozenset({"csrf_token", "seen", "do"})
 """Fields that are not carried over to a new session, so the user sees the preview again before any change."""
 

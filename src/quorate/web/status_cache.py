@@ -22,7 +22,6 @@ from quorate.web.view_cache import ViewCache, store_position
 
 STATUS_PATH: Final = "/v1/cluster"
 MAX_PARTIAL_UPDATE_GROUPS: Final = 20
-"""If more groups have changed, the console fetches the full status."""
 StorePosition = tuple[int, int]
 
 
@@ -33,7 +32,6 @@ class StatusCache:
         self._daemon, self._views, self._budgets = daemon, views, budgets
         self._status: ClusterStatus | None = None
         self._whole: ClusterStatus | None = None
-        """The last full status from the daemon."""
         self._at: StorePosition = (0, 0)
         """The store position (generation, revision) of the cached status."""
         self.notified: StorePosition = (0, 0)

@@ -43,7 +43,6 @@ class ViewCache:
         self._daemon, self._budgets, self._renewed = daemon, budgets, renewed
         self._entries: dict[ViewKey, _CacheEntry] = {}
         self._renewals: dict[ViewKey, _CacheEntry] = {}
-        """Slow views that are being refreshed while pages still show the previous ones."""
         self._timers: dict[ViewKey, asyncio.TimerHandle] = {}
 
     async def read(self, session: str, me: WhoAmI, path: str, kind: type[V], /, **query: str) -> V:
@@ -105,7 +104,6 @@ class ViewCache:
             entry.response.cancel()
 
     def _renew_later(self, key: ViewKey) -> None:
-        """Make the pages reload as soon as the rate limit allows it."""
 
         def renew() -> None:
             del self._timers[key]

@@ -40,9 +40,7 @@ SERVICE_WIZARD_PATH: Final = "/make/service"
 SERVICE_WIZARD_STEPS: Final = ("Template", "Settings", "Nodes", "Look and create")
 
 OWNER_SETTINGS: Final = frozenset({"possible_owners", "preferred_owners"})
-"""The settings that are derived from the choice of nodes."""
 RESOURCE_TYPE_PREFIXES: Final = {"unit": "systemd:", "disk": "systemd:", "agent": "ocf:"}
-"""The name prefix of the resource types, for each template that asks for a type."""
 
 
 class WizardPages:
@@ -181,7 +179,6 @@ def _step(answers: Mapping[str, str]) -> int:
 
 
 def _with_exclusions(answers: Mapping[str, str], nodes: Iterable[str]) -> Mapping[str, str]:
-    """Apply the node exclusions to the form values. This also completes step 3 (Nodes)."""
     if not answers.get("exclude"):  # a replicated disk names its nodes even if none is excluded
         return {**{NODE_FIELD_PREFIX + node: "" for node in nodes if answers.get("replicated")}, **answers}
     excluded = answers["exclude"].split(",")
@@ -224,6 +221,5 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
 
 
 def _hidden_fields(answers: Mapping[str, str], shown: set[str]) -> dict[str, str]:
-    """Return the form values that the next page does not show, and must carry in hidden fields."""
     left_out = {"step", "shown", "exclude", "back_to", "do", "seen", "csrf_token", "reason", *shown}
     return {name: value for name, value in answers.items() if name not in left_out}

@@ -26,8 +26,6 @@ MAX_BACKUP_ENTRIES: Final = 1_000_000
 
 
 class _FormatHeader(Value, frozen=True, kw_only=True):
-    """The part of a manifest that is the same in every backup format."""
-
     format: int
 
 

@@ -23,7 +23,6 @@ PATH_CHARACTERS_PER_VALUE: Final = 200
 MAX_FILE_PROBLEMS: Final = 50
 TAB: Final = "\t"
 MAX_INLINE_LIST_LENGTH: Final = 90
-"""Lists with more characters are written with one entry on each line."""
 
 _WORDS: Final[dict[str, object]] = {
     **dict.fromkeys(("", "~", "null", "Null", "NULL"), None),
@@ -61,7 +60,6 @@ class _OpenContainer(MutableState):
     path: str
     items: dict[str, Any] | list[Any]
     key: str | None = None
-    """The key whose value comes next."""
 
 
 def parse_configuration_file(text: str) -> ParsedConfigurationFile:
@@ -92,8 +90,6 @@ def _tab_indent_problems(text: str) -> list[Problem]:
 
 
 class _Reader:
-    """Builds the data of a file from the events of the YAML parser."""
-
     def __init__(self, content: ParsedConfigurationFile) -> None:
         self._content = content
         self._problems = content.problems
@@ -138,7 +134,6 @@ class _Reader:
             self._problems.append(error("file_too_deep", where=f"line {line}", maximum=MAX_NESTING_DEPTH))
 
     def _add(self, value: object, name: str | None, line: int) -> str:
-        """Add a value to the innermost map or list, or record it as the next key. Return its path."""
         if not self._open:
             if isinstance(value, dict) and self._documents == 1:
                 self._content.data = value
@@ -204,7 +199,6 @@ def _without_defaults(value: Value) -> dict[str, Any]:
 
 
 def _entries(section: str, value: Any) -> Any:  # noqa: ANN401 - JSON is what it is
-    """Return a section in its file layout, with the settings inlined into their object."""
     if section not in {"groups", "group_sets", "resources"} or not isinstance(value, dict):
         return value
     return {name: _with_settings(entry) for name, entry in value.items()}

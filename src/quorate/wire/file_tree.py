@@ -51,7 +51,6 @@ def _has_too_many(plain: bytes) -> bool:
 
 
 def _fault_of(tree: FileTree) -> str:
-    """Return why a tree is unsafe to write to disk, or ""."""
     kinds: dict[str, str] = {}
     for entry in tree.entries:
         parent, _, name = entry.path.rpartition("/")

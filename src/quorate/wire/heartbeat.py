@@ -82,7 +82,6 @@ def encode_frame(frame: Frame, key: bytes, size: int = 0) -> bytes:
 
 @lru_cache(maxsize=CODEC_CACHE_SIZE)
 def _encode_tail(message: Message, seen_log: RaftLogPosition | None, bits: int) -> bytes:
-    """Encode the tail of a datagram, which is the same on every network."""
     body: list[object] = [seen_log, message.sender.node, message.sender.incarnation, message.epoch, message.sent_at]
     match message:
         case Heartbeat():

@@ -24,7 +24,6 @@ MAGIC: Final = b"QLEASE\x00\x00"
 PAGE_FORMAT_VERSION: Final = 2
 PAGE_BYTES: Final = 256
 ADDRESS_GRACE_PERIOD_S: Final = 10.0
-"""Seconds after lease expiry until the kernel removes a virtual IP that was not renewed."""
 
 _HEADER = struct.Struct("<8sQ")
 _CONTENT = struct.Struct("<QQdddd")

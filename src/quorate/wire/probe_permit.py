@@ -21,7 +21,6 @@ NONCE_BYTES: Final = 16
 MAC_BYTES: Final = 16
 PERMIT_BYTES: Final = len(MAGIC) + NONCE_BYTES + MAC_BYTES
 ECHO_PAYLOAD_BYTES: Final = 21
-"""Number of bytes after the permit that are echoed."""
 
 
 def create_permit(random: bytes, key: bytes) -> bytes:

@@ -71,12 +71,10 @@ OUTAGE_THRESHOLD_FACTOR = 40
 election or failover lasts that long."""
 
 ADMIN_CALL_TIMEOUT_S = 5.0
-"""Timeout in seconds for membership changes and other rare calls."""
 
 DEFRAGMENT_TIMEOUT_S = 60.0
 
 MAX_INLINE_DECODE_BYTES = 1 << 20
-"""Response size above which decoding moves to a thread."""
 
 
 class EtcdClient:

@@ -47,7 +47,6 @@ class ConnectionPool:
         self._late: dict[Connection, tuple[str, asyncio.TimerHandle]] = {}
         """Connections whose callers gave up, each with its endpoint and the timer that ends its wait."""
         self._handshakes: dict[asyncio.Task[Connection], str] = {}
-        """The endpoint of each handshake whose caller has given up."""
         if tls is not None:
             tls.set_alpn_protocols(["h2"])
 

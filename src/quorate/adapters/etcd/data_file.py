@@ -85,8 +85,6 @@ def copy_for_new_cluster(source: Path, target: Path) -> None:
 
 
 class _Tree:
-    """A reader of a bbolt file's B+tree, as of the newest complete transaction."""
-
     def __init__(self, descriptor: int) -> None:
         self.descriptor = descriptor
         self._page_size = self.unpack(_META, _PAGE.size)[2]

@@ -16,7 +16,6 @@ NOT_EXECUTED_MESSAGES = frozenset(
         "raft proposal dropped",  # raft refused the proposal before it reached the log or another member
     }
 )
-"""etcd error messages that prove that the request was not executed, so another endpoint may be tried."""
 
 CANCELLED, UNKNOWN, INVALID_ARGUMENT, DEADLINE_EXCEEDED, OUT_OF_RANGE, UNAVAILABLE = 1, 2, 3, 4, 11, 14
 """The gRPC status codes that Quorate distinguishes.

@@ -27,13 +27,10 @@ from h2.settings import SettingCodes, Settings
 Headers = Sequence[tuple[str, str]]
 
 _WINDOW_BYTES: Final = 1 << 24
-"""Size of the client's flow-control window."""
 
 _INITIAL_WINDOW_BYTES: Final = (1 << 16) - 1
-"""HTTP/2's initial flow-control window."""
 
 _UNREAD_BYTES: Final = 1 << 20
-"""High-water mark of unread bytes, above which reading is paused."""
 
 _CONFIGURATION: Final = H2Configuration(
     header_encoding="utf-8",
@@ -56,9 +53,7 @@ class Connection(asyncio.Protocol):
         self._http.local_settings = Settings(client=True, initial_values=settings)
         self._transport: asyncio.Transport | None = None
         self._problem = ""
-        """Why the connection is broken."""
         self._is_last_request = False
-        """True if the server accepts no further request on this connection."""
         self._stream = 0
         self._content = bytearray()
         self._ended = True

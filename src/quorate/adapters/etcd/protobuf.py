@@ -38,7 +38,6 @@ class _Field(NamedTuple):
     """The encoded field number and wire type."""
     kind: type
     names: tuple[str, ...]
-    """The names of an enum's values."""
     is_repeated: bool
     is_alternative: bool
 
@@ -129,7 +128,6 @@ def _encode_varint(value: int) -> bytes:
 
 
 def _decode_varint(data: bytes, at: int) -> tuple[int, int]:
-    """Return the varint at an offset, and the offset after it."""
     value = 0
     for shift in range(0, _MAX_BITS, 7):
         byte = data[at]

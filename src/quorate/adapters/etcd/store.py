@@ -57,7 +57,6 @@ WATCH_IDLE_TIMEOUT_S = 1.0
 This spans several progress notifications (`program.WATCH_PROGRESS_INTERVAL_MS`)."""
 
 MAX_WATCH_LAG_S = 2.0
-"""Seconds that a watch may lag behind the revision of reads before it reconnects to another endpoint."""
 
 _NEVER_WRITTEN = RequestOp(request_delete_range=DeleteRangeRequest(b"\xff"))
 """A dummy write that makes etcd propose a read-only Txn.
@@ -211,7 +210,6 @@ def _compare(guard: Guard) -> Compare:
 
 
 MAX_INLINE_DECODE_KEYS = 5000
-"""Number of keys above which a response is converted in a thread."""
 
 
 def _items(txn_response: TxnResponse) -> tuple[KeyValue, ...]:

@@ -32,7 +32,6 @@ ANNOUNCE_SCHEDULE_S: Final = (0.0, 0.1, 0.5, 1.0, 2.0)
 They are repeated because hosts and switches may miss the first ones while a port comes up."""
 
 SOCKET_IDLE_TIMEOUT_S: Final = 5.0
-"""Maximum time in seconds that an idle socket stays open for the next probe."""
 _FRAMES_PER_READ: Final = 100
 """Maximum frames read per event loop iteration, so that a busy network starves nothing else."""
 _FRAME_BYTES: Final = 128
@@ -41,8 +40,6 @@ _ATTACH_FILTER: Final = 26
 
 
 class _Protocol(Protocol):
-    """The module `arp` or `ndp`."""
-
     @property
     def ETHER_TYPE(self) -> int: ...  # noqa: N802 - a constant of the module
     def build_probe(self, hardware: bytes, address: str) -> bytes: ...
@@ -200,7 +197,6 @@ class _PacketSocket:
 
 
 def _accept_only_discovery(packets: socket.socket) -> None:
-    """Attach a BPF filter that accepts only neighbor solicitations and advertisements."""
     code = b"".join(
         struct.pack("=HBBI", *step)
         for step in (

@@ -26,7 +26,6 @@ WATCHDOG_INFO_BYTES: Final = 40
 WDIOF_MAGICCLOSE: Final = 0x0100
 WDIOF_SETTIMEOUT: Final = 0x0080
 LEGACY_WATCHDOG_RDEV: Final = os.makedev(10, 130)
-"""Device number of /dev/watchdog, an alias of watchdog0 that has no sysfs attributes of its own."""
 
 
 class WatchdogUnusable(Exception):

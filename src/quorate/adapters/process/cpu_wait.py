@@ -18,12 +18,9 @@ from quorate.adapters.process.proc import process_state
 
 @dataclass(frozen=True, slots=True)
 class _ThreadTimes:
-    """One thread's schedstat counters, and the time since which they are unchanged."""
-
     counters: tuple[int, ...]
     """CPU time in ns, completed run-queue wait in ns, and number of timeslices."""
     ready: bool
-    """True if the thread is runnable."""
     since: float
 
     def waited_s(self, now: float) -> float:
@@ -43,7 +40,6 @@ class CpuWaitMeter:
         self._threads: dict[int, _ThreadTimes] = {}
         self._read_at = 0.0
         self._ended_s = 0.0
-        """Total wait of all exited threads in seconds, as last sampled."""
 
     def total_s(self, now: float) -> float:
         """Return the total run-queue delay of the process's threads until `now`, in seconds.

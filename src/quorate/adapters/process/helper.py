@@ -56,7 +56,6 @@ from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.lease_page import LeaseReader
 
 LEASE_CHECK_INTERVAL_S: Final = 1.0
-"""Maximum seconds between two reads of the lease, which can be revoked early."""
 LEASE_KILL_DELAY_S: Final = 0.01
 """Extra seconds before the helper kills programs after lease expiry, so that the resource host acts first."""
 KILL_RETRY_INTERVAL_S: Final = 0.2
@@ -84,7 +83,6 @@ def main() -> None:
 
 
 def _lift_host_limits() -> None:
-    """Lift the resource host's rlimit and cgroup limits, so that programs do not inherit them."""
     _, hard_limit = resource.getrlimit(resource.RLIMIT_DATA)
     resource.setrlimit(resource.RLIMIT_DATA, (hard_limit, hard_limit))
     if procs_file := os.environ.get(HELPER_CGROUP_ENV_VAR):
@@ -102,7 +100,6 @@ class _Helper:
             0 if self._is_weak else kinds, os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
         )
         self._sandboxes: dict[int, int] = {}
-        """The pidfd of each sandbox's init process, by PID."""
         self._cgroups: dict[int, Path] = {}
         """The cgroup of each cgroup-based sandbox, by its guard process's pidfd."""
         self._outputs: dict[int, OutputWriter] = {}

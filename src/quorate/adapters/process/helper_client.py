@@ -18,7 +18,6 @@ from quorate.adapters.process.requests import Request, encode
 from quorate.runtime.process_setup import quorate_environment
 
 HELPER_RESTART_DELAY_S: Final = 1.0
-"""Restart delay in seconds for a helper that exits within this time after its start."""
 PROCESS_EXIT_TIMEOUT_S: Final = 0.5
 """Seconds to wait for a killed process to exit."""
 _SOURCE_ROOT: Final = str(Path(__file__).resolve().parents[3])

@@ -51,11 +51,9 @@ MAX_CONCURRENT_SANDBOX_STARTS: Final = 4
 
 If hundreds of programs start together, the first ones then run early instead of all becoming ready at the end."""
 SPARE_SANDBOX_TTL_S: Final = 30.0
-"""Seconds after which an unused spare sandbox is discarded."""
 MAX_SPARE_SANDBOXES: Final = 200
 """Maximum number of spare sandboxes. Each takes about 2 MB of memory."""
 MAX_CALL_OUTPUT_BYTES: Final = 100_000
-"""Maximum output that `Launcher.call` returns. The rest is dropped."""
 
 
 class LaunchSpec(LocalValue, kw_only=True):

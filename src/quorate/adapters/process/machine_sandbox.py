@@ -36,7 +36,6 @@ from quorate.files.cgroups import (
 )
 
 MIN_EXIT_POLL_INTERVAL_S: Final = 0.001
-"""Initial interval for polling whether killed processes have exited. It doubles up to `MAX_EXIT_POLL_INTERVAL_S`."""
 MAX_EXIT_POLL_INTERVAL_S: Final = 0.1
 
 
@@ -107,7 +106,6 @@ class MachineSandbox(Sandbox):
         self._report_if_empty()
 
     def _end(self) -> None:
-        """Kill the cgroup's processes and remove it, after the guard process has exited."""
         loop = asyncio.get_running_loop()
         if not self.running:
             return

@@ -59,7 +59,6 @@ class OutputWriter:
         self._size_bytes = 0
         self._period_began_s = now()
         self._lines = self._bytes = 0
-        """The numbers of lines and bytes that went through the pipe in this period."""
         self._dropped_bytes = 0
         os.set_blocking(pipe, False)
         if log_path:

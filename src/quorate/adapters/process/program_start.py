@@ -154,7 +154,6 @@ def start_program_below_subreaper(
 
 
 def _die_with(parent: int) -> None:
-    """Have the kernel kill this process when `parent` exits. Do nothing if `parent` is 0."""
     if parent:
         syscalls.set_parent_death_signal(signal.SIGKILL)
         if os.getppid() != parent:
@@ -162,7 +161,6 @@ def _die_with(parent: int) -> None:
 
 
 def _close_all_but(*kept: int) -> None:
-    """Close all file descriptors except 0, 1, 2 and `kept`."""
     first = 3
     for descriptor in (*sorted(kept), os.sysconf("SC_OPEN_MAX")):
         os.closerange(first, descriptor)

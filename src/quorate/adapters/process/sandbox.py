@@ -46,7 +46,6 @@ class Sandbox:
         self._status = PipeReader(status, LineBuffer(self._read_status).feed)
         self._starting = 0
         self._programs: dict[int, asyncio.Future[int | None]] = {}
-        """Exit code futures of the running programs, by their PID in the sandbox."""
         self._unknown: dict[int, int] = {}
         """Exit codes that arrived while programs were starting, and may belong to one of them."""
         self._no_process = self._reported_empty = True

@@ -29,7 +29,6 @@ class SubreaperSandbox(Sandbox):
         self._first_input = first_input
         self._is_ending = False
         self._subreapers: dict[int, int] = {}
-        """The pidfd of each running subreaper, by pid."""
 
     @property
     @override

@@ -32,7 +32,6 @@ from quorate.ports.quorum_storage import ClaimRefused, ClaimState, RaftPosition,
 MOUNT_TIMEOUT_S: Final = 60.0
 """Mount timeout in seconds. It allows for a journal replay after the holder lost power."""
 RENEWALS_PER_TIMEOUT: Final = 4
-"""Number of key renewals per device timeout while a mount is in progress."""
 RENEWAL_COUNTER_MODULUS: Final = 1 << 16
 CLAIM_ID_MODULUS: Final = 1 << 12
 

@@ -31,7 +31,6 @@ from quorate.model.problems import Problem, error
 from quorate.ports.quorum_storage import ClaimRefused, ClaimState, RaftPosition, StorageClaim, StorageLost
 
 LOCAL_FS_TYPES: Final = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tmpfs", "overlay"})
-"""Local file systems, on which a lock is released as soon as its holder dies."""
 UNRELIABLE_LOCK_FS_TYPES: Final = frozenset({"nfs", "cifs", "smb3", "smbfs", "fuse.sshfs", "fuse.s3fs", "vboxsf", "9p"})
 """File systems whose locks are only node-local, or can be lost: NFS before version 4, and emulations."""
 CLAIM_READ_ATTEMPTS: Final = 5

@@ -71,6 +71,5 @@ class StorageIoThread:
 
 
 def _ignore_late_error(late: asyncio.Future[T]) -> None:
-    """Retrieve the exception of a late operation, so that asyncio does not log it."""
     if not late.cancelled():
         late.exception()

@@ -20,7 +20,6 @@ from quorate.adapters.scsi.sg_device import SgDevice
 
 MULTIPATHD_SOCKET: Final = "\0/org/kernel/linux/storage/multipathd"
 DISABLED_PATHS_DIRECTORY: Final = Path("/run/quorate/disabled-paths")
-"""Directory with a marker file for each path that Quorate has disabled."""
 
 _LENGTH: Final = struct.Struct("N")
 _MAX_BYTES: Final = 200
@@ -133,8 +132,6 @@ class _OnlyPath:
 
 
 class _OneOfPaths:
-    """Implements `DiskPath` for one path of a multipath disk. `sysfs_path` is its sysfs directory."""
-
     def __init__(self, sysfs_path: Path, timeout_s: float) -> None:
         self._sysfs_path = sysfs_path
         self._timeout_s = timeout_s

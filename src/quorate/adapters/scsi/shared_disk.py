@@ -172,12 +172,10 @@ class SharedDisk:
         return refused
 
     def _require_path(self) -> None:
-        """Raise the last error if every path has failed."""
         self._on_any(lambda _: None)
 
 
 def _try_each(paths: Iterable[DiskPath], step: Callable[[DiskPath], None]) -> list[DiskPath]:
-    """Call `step` on each disk path, and return the paths on which it succeeded."""
     done = []
     for path in paths:
         with contextlib.suppress(OSError):

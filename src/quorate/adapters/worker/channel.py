@@ -97,8 +97,6 @@ _to_daemon: Final = ContextVar[_Channel]("channel to the daemon")
 
 
 class _Proxy:
-    """The worker's proxy for an object in the daemon."""
-
     def __init__(self, target: int) -> None:
         self._target, self._channel = target, _to_daemon.get()
         self._results = dict[str, object]()

@@ -75,14 +75,10 @@ class _BatchItem(LocalValue):
     command: Command
     until: ConditionFactory | None
     id: str
-    """The id of the object that the change may create."""
     group: str = ""
-    """The group named in the request's path, if any."""
 
 
 class _BatchedCall(ApiCall[Any]):
-    """A request whose change is collected for the batch instead of being committed."""
-
     parts: list[_BatchItem] = []
 
     @override
@@ -150,7 +146,6 @@ def _route_of(known: Iterable[BatchableRoute], request: ChangeRequest) -> tuple[
 
 
 def _require_roles(call: ApiCall[BatchRequest], routes: Iterable[BatchableRoute | None]) -> None:
-    """Raise Refused, listing each change that the caller may not make. Runs before any name lookup."""
     problems = list[Problem]()
     for number, route in enumerate(routes):
         try:
@@ -186,7 +181,6 @@ async def _collect(
 
 
 def _match_path(pattern: str, path: str) -> dict[str, str] | None:
-    """Return the path parameters, or None if `path` does not match `pattern`."""
     wanted = pattern.split("/")
     given = path.split("/", len(wanted))
     if len(wanted) != len(given):
@@ -200,7 +194,6 @@ def _match_path(pattern: str, path: str) -> dict[str, str] | None:
 def _combine_transactions(
     view: ClusterView, change_context: ChangeContext, parts: list[_BatchItem], title: str, done: list[ChangeResult]
 ) -> Transaction[ChangeResult]:
-    """Combine the batch's commands into one transaction, and put the result of each into `done`."""
     combined, problems = TransactionBuilder(view.copy_with_writes(()), owns_view=True), list[Problem]()
     done.clear()
     for number, part in enumerate(parts):

@@ -38,9 +38,7 @@ from quorate.schema.preflight import ResourcePreflightRequest
 from quorate.wire.configuration_file import ParsedConfigurationFile, serialize_configuration
 
 MAX_PLAN_ATTEMPTS: Final = 20
-"""Maximum attempts to plan a file whose objects are changed concurrently."""
 PLAN_LOCK_TIMEOUT_S: Final = 300.0
-"""Timeout for the plan lock, which is held while another file is applied."""
 
 
 async def export_configuration_file(call: ApiCall[NoInput]) -> ConfigurationText:

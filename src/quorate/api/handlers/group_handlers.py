@@ -39,7 +39,6 @@ from quorate.schema.resource_types import RegisterTypeRequest, TypeList, TypeVie
 from quorate.schema.resources import NewResource, ResourceChange
 
 DESTROY_STOP_TIMEOUT_S = 15.0
-"""Default timeout for stopping a group before it is destroyed, in seconds."""
 
 
 @single_change_handler

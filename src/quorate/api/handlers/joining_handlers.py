@@ -30,7 +30,6 @@ from quorate.schema.tokens import NewTokenResponse, TokenRequest
 from quorate.wire.join_token import SECRET_BYTES
 
 KEY_ROTATION_TIMEOUT_S: Final = 15.0
-"""Timeout for a rotation of the shared keys to finish, in seconds."""
 
 
 async def create_token(call: ApiCall[TokenRequest]) -> NewTokenResponse:

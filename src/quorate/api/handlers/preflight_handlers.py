@@ -35,9 +35,7 @@ from quorate.schema.preflight import ResourcePreflightRequest, ResourcePreflight
 FIRST_RESPONSE_TIMEOUT_S: Final = 2.0
 """Timeout for the first response, in seconds. A busy machine needs a second to start the check process."""
 REMAINING_RESPONSES_TIMEOUT_S: Final = 1.0
-"""How long to wait for the other nodes after the first response, in seconds."""
 MAX_PREFLIGHT_ATTEMPTS: Final = 3
-"""How many times a change queries a node that times out."""
 
 
 async def run_preflight(call: ApiCall[ResourcePreflightRequest]) -> ResourcePreflightResponse:

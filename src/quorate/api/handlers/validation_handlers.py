@@ -20,7 +20,6 @@ from quorate.schema.probes import JoinValidationRequest, JoinValidationResponse,
 from quorate.schema.validation import MachineInventory, ValidationReport
 
 LOCAL_ETCD_WAIT_S = 7.0
-"""Seconds that a validation waits for this node's etcd member, which may have just started."""
 REMOTE_ETCD_WAIT_S = 1.0
 """The same wait on other nodes. Their whole response must arrive within `app.NODE_QUERY_TIMEOUT_S`."""
 

@@ -37,7 +37,6 @@ Above the limit, the longest-idle connection is closed. An open page gets a keep
 merely open connections lose theirs first."""
 RELAY_CHUNK_BYTES: Final = 65_536
 CONSOLE_START_TIMEOUT_S: Final = 15.0
-"""How long a browser waits for the console to start, in seconds."""
 CONSOLE_START_POLL_S: Final = 0.05
 
 

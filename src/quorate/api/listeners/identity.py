@@ -114,7 +114,6 @@ class AuthenticatingProtocol(RequestTimeoutProtocol):
             self.transport.abort()
 
     def _close_oldest_connection(self) -> None:
-        """Close the user's oldest connection if there are too many. Nodes have no limit."""
         if self.caller.is_node:
             return
         same = [

@@ -36,13 +36,10 @@ from quorate.runtime.tasks import start_supervised, start_task
 
 LISTEN_BACKLOG: Final = 128
 SHUTDOWN_GRACE_S: Final = 2.0
-"""Grace period for unfinished requests when the daemon stops, in seconds."""
 
 LISTEN_RETRY_INTERVAL_S: Final = 5.0
-"""Retry interval for listening on a port that is in use, in seconds."""
 
 MAX_CONCURRENCY: Final = 256
-"""Maximum concurrent connections and requests per kind of socket. It bounds the daemon's memory."""
 
 
 class ConsoleSocket(LocalValue):
@@ -72,7 +69,6 @@ class ApiServer:
         self._cluster_servers: dict[tuple[str, int], asyncio.Server] = {}
         """The listeners on the cluster's virtual IPs, which use the certificate that all nodes share."""
         self._cluster_tls: ssl.SSLContext | None = None
-        """The TLS context with the newest certificate for these listeners."""
 
     async def start(
         self,
@@ -145,7 +141,6 @@ class ApiServer:
             self._cluster_servers[endpoint] = await self._serve(listener, context, self._config, self._unauthenticated)
 
     def _use_newest_certificate(self, connection: ssl.SSLObject, _name: str | None, _previous: ssl.SSLContext) -> None:
-        """SNI callback: give each new connection to the cluster's virtual IP the newest certificate."""
         if self._cluster_tls is not None:
             connection.context = self._cluster_tls
 

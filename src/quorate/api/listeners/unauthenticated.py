@@ -21,7 +21,6 @@ MAX_UNAUTHENTICATED_CONNECTIONS: Final = 128
 MAX_UNAUTHENTICATED_PER_SOURCE: Final = 4
 
 ACCEPT_BATCH_SIZE: Final = 8
-"""Connections accepted per event loop iteration. Each takes memory until it is closed."""
 ACCEPT_BACKLOG: Final = 128
 
 ACCEPT_LOOP_ITERATIONS: Final = 4
@@ -29,10 +28,8 @@ ACCEPT_LOOP_ITERATIONS: Final = 4
 connection leaks, and asyncio offers no way to wait for this."""
 
 CLOSE_LOOP_ITERATIONS: Final = 4
-"""Event loop iterations that asyncio needs to close a connection after shutdown."""
 
 HANDSHAKE_TIMEOUT_S: Final = 3.0
-"""Timeout for the TLS handshake, in seconds."""
 
 _IP_FREEBIND: Final = 15
 _IPV6_FREEBIND: Final = 78
@@ -48,7 +45,6 @@ class UnauthenticatedConnections:
     def __init__(self, nodes: Callable[[], Container[str]]) -> None:
         self._nodes = nodes
         self._open: list[tuple[socket.socket, str]] = []
-        """The open connections with their source addresses, oldest first."""
 
     def track(self, connection: socket.socket, source: str) -> None:
         """Track a new connection, and close another one if there are too many."""

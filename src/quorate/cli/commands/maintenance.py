@@ -15,7 +15,6 @@ MAINTENANCE_MESSAGES: Final = defaultdict(
     lambda: "in maintenance; the cluster does not start, restart or move groups automatically",
     resources="in maintenance; failed health checks are ignored until maintenance ends or the group leaves the node",
 )
-"""The message that is printed when maintenance mode starts, by kind of object."""
 
 DURATION_OPTION = click.option(
     "--for",

@@ -38,11 +38,8 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 
 AGE_REFRESH_INTERVAL_S: Final = 1.0
-"""The interval at which the displayed age of the data is refreshed."""
 WIDE_LAYOUT_MIN_COLUMNS: Final = 120
-"""The terminal width from which the three status indicators fit on one line."""
 TALL_LAYOUT_MIN_LINES: Final = 30
-"""The terminal height from which more of the latest changes are shown."""
 EXPLANATION_TYPES: Final[dict[ObjectKind, type[Value]]] = {
     "groups": GroupExplanation,
     "nodes": NodeExplanation,

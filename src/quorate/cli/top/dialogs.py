@@ -26,9 +26,7 @@ from quorate.schema.changes import ChangeResponse
 R = TypeVar("R")
 
 MAX_DIALOG_COLUMNS: Final = 120
-"""The maximum width of a dialog."""
 DIALOG_MARGIN_COLUMNS: Final = 8
-"""The columns that a dialog needs for borders, padding and the scrollbar."""
 
 
 def wrap_text(text: str, width: int) -> str:

@@ -26,13 +26,11 @@ from quorate.schema.objects import ClusterStatus, Freshness, NodeList, WhoAmI
 from quorate.schema.previews import Forecast
 
 FRESHNESS_CHECK_INTERVAL_S: Final = 1.0
-"""The interval between checks that the displayed state is current."""
 RETRY_INTERVAL_S: Final = 0.5
 REFRESH_TIME_SHARE: Final = 0.25
 """Maximum fraction of a node's time that refreshes may use. In large clusters, one takes seconds."""
 FORECAST_TIME_SHARE: Final = 0.1
 FRESHNESS_CHECK_TIMEOUT_S: Final = 5.0
-"""Timeout of the freshness check, after which the connection is considered lost."""
 
 
 class FetchedState(LocalValue):
@@ -94,7 +92,6 @@ class ClusterFeed:
                 await asyncio.sleep(RETRY_INTERVAL_S)
 
     async def _is_current(self) -> bool:
-        """Fetch only the node list, and return True if nothing has changed since the last full refresh."""
         found = await self._cluster.fetch(NodeList, "nodes", timeout_s=FRESHNESS_CHECK_TIMEOUT_S)
         assert self.state is not None
         status = self.state.status

@@ -102,7 +102,6 @@ class RowList(ScrollView, can_focus=True):
         return Visual.to_strips(self, line, width, 1, self.visual_style)[0]
 
     def _column_widths(self, room: int) -> list[int]:
-        """The widest columns shrink until all fit."""
         widths = list(self._widths)
         excess = sum(widths) + len(COLUMN_GAP) * len(widths) - room
         while excess > 0 and max(widths) > 1:
@@ -112,7 +111,6 @@ class RowList(ScrollView, can_focus=True):
         return widths
 
     def _nearest(self, at: int, step: int) -> int:
-        """Return the index of the nearest selectable row in the direction of `step`, or else in the other."""
         objects = [one for one, row in enumerate(self._rows) if row.kind is not None]
         ahead = [one for one in objects if (one - at) * step >= 0]
         return min(ahead or objects, key=lambda one: abs(one - at), default=0)

@@ -34,7 +34,6 @@ from quorate.wire.backup_archive import serialize_entries, sha256_hex, write_arc
 
 BACKUP_READ_TIMEOUT_S: Final = 15.0
 EXCLUDED_KEY_PREFIXES: Final = (db.PASSWORD, db.SESSION, db.SIGN_IN_LINK)
-"""Key prefixes that are excluded from backups."""
 
 
 async def take_backup(

@@ -231,7 +231,6 @@ async def _restore_desired_state(
 # resource already matches the backup, its files are not restored, because the current ones are newer. Files of secret
 # checkpoints are encrypted for their own cluster, so they are not restored into another one.
 def _checkpoint_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> list[Problem]:
-    """Return a warning for each checkpoint whose files cannot be restored in this cluster."""
     found = []
     for spec, point in _checkpoints_to_restore(view, wanted):
         if point.secret and not same_cluster and (spec.id, point.id) in wanted.saved:

@@ -50,7 +50,6 @@ from quorate.model.resources.units import unit_name_of_type
 from quorate.model.resources.workload import ResourceSpec
 
 MAX_BACKUP_OBJECTS: Final = 100_000
-"""The maximum total number of groups, resources, group sets, fence devices and alert receivers in a backup."""
 MAX_CHECKPOINT_CHUNKS: Final = (MAX_CHECKPOINT_KIB << 10) // CHECKPOINT_CHUNK_BYTES + 1
 """The maximum number of chunks per checkpoint. It allows for the overhead of encryption."""
 
@@ -99,7 +98,6 @@ def unloaded_type_warnings(wanted: BackupContents, types: TypeCatalogue) -> list
 
 
 def _is_installed(name: str, wanted: BackupContents, types: TypeCatalogue) -> bool:
-    """Return True if the resource type is installed on this node, and the backup contains no code for it."""
     return name not in wanted.types and name in types.names()
 
 

@@ -63,7 +63,6 @@ RESTORABLE_PREFIXES: Final = (
     keys.GROUP_DATA,
     keys.RESOURCE_DATA,
 )
-"""The key prefixes that a restore reads."""
 RESTORED_NODE_PROPERTIES: Final = tuple(one.name for one in NODE_SCHEMA.settable if one.name != "weight")
 """The node properties that a restore sets. The weight is excluded, because it determines votes."""
 

@@ -47,7 +47,6 @@ MAX_BATCH_WRITES: Final = 1000
 """The maximum number of writes in one transaction. The store accepts up to 2048 guards and 2048 writes."""
 MAX_BATCH_BYTES: Final = 1_000_000
 MAX_PREVIEW_VALUE_LENGTH: Final = 300
-"""The maximum number of characters that a preview shows of a value."""
 
 
 class RestoreBatchResult(Value, frozen=True, kw_only=True):
@@ -429,7 +428,6 @@ def _wanted_cluster(current: ClusterSpec, there: ClusterSpec, *, same_cluster: b
 
 
 def _networks(view: ClusterView, wanted: BackupContents) -> list[tuple[NetworkSpec | None, NetworkSpec]]:
-    """Pair this cluster's network of the same name (None if there is none) with each network of the backup."""
     return [(view.find(view.networks, spec.name), spec) for spec in wanted.networks]
 
 

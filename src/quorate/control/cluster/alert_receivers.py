@@ -51,7 +51,6 @@ from quorate.schema.alerts import (
 )
 
 TEST_ALERT_TIMEOUT_S: Final = 15.0
-"""The timeout for a test message, in seconds. Clients wait slightly longer for the response."""
 RECEIVER_SETTING_NAMES: Final = (
     "mode",
     "target",

@@ -34,7 +34,6 @@ from quorate.ports.secret_keys import SecretKeys
 from quorate.schema.cluster import ClusterCertificateView, CustomCertificate
 
 RENEW_BEFORE_EXPIRY_S: Final = 60 * 86_400.0
-"""Seconds before expiry at which the cluster renews its certificate, or warns about a custom one."""
 
 
 def subject_alt_names(view: ClusterView) -> tuple[str, ...]:

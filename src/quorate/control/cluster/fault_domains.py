@@ -30,7 +30,6 @@ from quorate.model.records import unchanged_guard
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, FaultDomainView, NewFaultDomain
 
 FaultDomainByNode = Mapping[int, str]
-"""The name of the innermost fault domain of each node, or "" if it is in none."""
 
 
 def list_fault_domains(context: ReadContext) -> FaultDomainList:

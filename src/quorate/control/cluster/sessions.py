@@ -36,13 +36,10 @@ from quorate.model.security.users import RoleName
 from quorate.schema.users import SessionList, SessionView
 
 SESSION_ID_LENGTH: Final = 12
-"""The length of the hash prefix that is shown as a session's id."""
 SESSION_EXTEND_INTERVAL_S: Final = 300.0
 """The minimum interval between extensions of a session, because each one is a write."""
 MAX_SESSIONS_PER_USER: Final = 20
-"""The maximum number of console sessions per user. A further sign-in ends the oldest session."""
 MAX_DELETES_PER_TRANSACTION: Final = 100
-"""The maximum number of sessions, and of sign-in links, that one transaction deletes."""
 
 
 def token_hash(secret: str) -> str:

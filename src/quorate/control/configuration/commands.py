@@ -33,7 +33,6 @@ ManagedSpec = GroupSpec | ResourceSpec | GroupSetSpec | FenceDevice | AlertRecei
 MANAGED_BY_LABEL: Final = "managed_by"
 """The name of the label that says which configuration file manages an object."""
 IGNORE_AGENT_OPTION: Final = "--ignore-agent"
-"""The only command-line option for overriding a refusal that `quorate apply` supports."""
 
 
 class ApplyInput(LocalValue):
@@ -160,7 +159,6 @@ def _with_file_path(path: str, problem: Problem) -> Problem:
 
 
 def _for_file(missing: Problem, resource: str) -> Problem:
-    """Reword a missing-property problem for a configuration file instead of `quorate resource create`."""
     option, name = "--secret-file ", missing.where.rpartition(".")[2]
     for_apply, ways = f"{option}{shlex.quote(resource)}/", missing.remedy.removeprefix("give ")
     if secret := re.search(rf"{option}(\S+)=FILE", ways):

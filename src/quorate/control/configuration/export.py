@@ -210,7 +210,6 @@ def _waits_for(view: ClusterView, spec: GroupSpec | GroupSetSpec) -> str:
 
 
 def _with_common_label(made: Configuration, label: str = "") -> Configuration:
-    """Move the `managed_by` label to the top of the file if all objects have the same one."""
     settings = [entry.settings for entry in made.groups.values()]
     settings += [entry.settings for entry in made.group_sets.values()]
     settings += [one.settings for group in made.groups.values() for one in group.resources.values()]

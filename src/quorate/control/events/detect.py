@@ -85,7 +85,6 @@ class EventDetector:
         yield from self._networks.describe(view)
 
     def _describe_membership(self, view: ClusterView) -> list[ClusterEvent]:
-        """Return one event that lists the nodes that are up, if that set has changed."""
         up = frozenset(view.authority.up())
         if up == self._up:
             return []
@@ -300,15 +299,12 @@ def _describe_flags(
 # Derive events from changes of networks and interfaces, such as a network that was discovered or is down.
 # `_NetworkEventDetector` remembers the last state of every network, and compares it with the current one.
 def _affects_networks(key: str) -> bool:
-    """Return True if a change of this store key can change the state of a network."""
     return key.startswith(NETWORK_KEY_PREFIXES) or (
         key.startswith(keys.STATUS) and key.endswith(("/adapters", "/paths"))
     )
 
 
 class _NetworkEventDetector:
-    """Derives events from changes of networks, by comparing each with its last known state."""
-
     def __init__(self) -> None:
         self._specs: dict[str, NetworkSpec] = {}
         self._states: dict[str, NetworkState] = {}

@@ -123,8 +123,6 @@ class EventContext(Context, Protocol):
 
 
 class _GroupChangeTracker:
-    """Tracks which groups the recent changes in the store affected."""
-
     def __init__(self) -> None:
         self._last = StoreChange(generation=0, revision=0, others=True)
         self._kept: deque[tuple[int, StoreChange]] = deque(maxlen=CHANGE_HISTORY_SIZE)

@@ -30,7 +30,6 @@ from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreRefused, 
 # Warn if a change stores a password as plaintext in an ordinary value, which every viewer can read. Every transaction
 # passes through this check, whatever its command and kind of object.
 def _with_plaintext_warnings(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
-    """Return the transaction with a warning for each new value that seems to contain a secret."""
     result = change.result
     if not isinstance(result, ChangeResult):
         return change
@@ -62,10 +61,8 @@ MAX_COMMIT_ATTEMPTS: Final = 100
 """The number of conflicts after which `execute` gives up. Each means that another change won the race."""
 
 CACHE_CATCH_UP_TIMEOUT_S: Final = 5.0
-"""The timeout for the cache to catch up with a conflicting change."""
 
 COMMIT_TIMEOUT_S: Final = 5.0
-"""The timeout for finding out whether a transaction was committed."""
 
 STORE_RETRY_PERIOD_S: Final = 2.0
 """How long a change is retried while the store is unavailable, before it is refused.
@@ -262,7 +259,6 @@ def store_read_error(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRefus
 
 
 async def _commit(context: Context, change: Transaction[A]) -> CommitResult:
-    """Send the transaction to the store, and retry until its outcome is known."""
     now = asyncio.get_running_loop().time
     unknown, refuses_at_s = False, now() + STORE_RETRY_PERIOD_S
     try:

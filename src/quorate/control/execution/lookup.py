@@ -110,7 +110,6 @@ def find_resource(
 
 
 MAX_INTEGER_DIGITS: Final = 18
-"""The maximum number of digits that `parse_uint` accepts."""
 
 
 def parse_uint(text: str) -> int | None:
@@ -146,7 +145,6 @@ def find_network(view: ClusterView, name: str, problems: list[Problem], where: s
 
 
 LAST_INCIDENT_ALIAS: Final = "last"
-"""The alias for the id of the newest incident."""
 
 
 def find_incident(

@@ -26,7 +26,6 @@ _NOUNS: Final[dict[type[SecretHolder], tuple[str, str]]] = {
     FenceDevice: ("fence device", "fence"),
     ResourceSpec: ("resource", "resource"),
 }
-"""The noun and the CLI command for each kind of object that has secrets."""
 
 
 def secret_associated_data(holder: SecretHolder, name: str) -> str:

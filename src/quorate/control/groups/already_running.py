@@ -38,7 +38,6 @@ def already_running_problems(
 
 
 def _certain_owner(view: ClusterView, group: GroupSpec, owners: tuple[int, ...]) -> str:
-    """Return the name of the node on which the group is certain to start, or "" if that is not certain."""
     assignment = assignment_of(view, group.id)
     node = assignment.owner if assignment is not None else next(iter(group.preferred_owners), 0)
     others = frozenset(view.nodes) - {node} if assignment is not None else frozenset[int]()

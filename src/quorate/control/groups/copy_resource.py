@@ -99,7 +99,6 @@ def copy_resource(
 def _with_canonical_names(
     types: TypeCatalogue, spec: ResourceSpec, given: dict[str, PropertyValue]
 ) -> dict[str, PropertyValue]:
-    """Return the properties under their canonical names, so that they override those of the original."""
     manifest = types.find(spec.type)
     given = parse_private_properties(manifest, given) if manifest is not None else given
     return {manifest.key_of(name) if manifest is not None else name: value for name, value in given.items()}
@@ -135,7 +134,6 @@ def _new_resource(
     made: dict[str, str],
     previous: str,
 ) -> NewResource:
-    """Build the request that creates one duplicate. Dependencies are redirected to their duplicates, if any."""
     is_same_group = target == previous
     kept = [[made.get(other, other) for other in part if is_same_group or other in made] for part in one.depends_on]
     order = (other for other in one.starts_after if is_same_group or other in made)

@@ -145,7 +145,6 @@ class _OfflineImpact(LocalValue):
 
 
 def _offline_impact_of(members: Mapping[str, ResourceSpec], online: frozenset[str], resource: str) -> _OfflineImpact:
-    """Return which `online` resources must stop if `resource` goes offline, dependents first."""
     left = set(online) - {resource}
     rounds: list[list[str]] = []
     while fallen := {m for m in left if any(not left & set(part) for part in members[m].depends_on)}:

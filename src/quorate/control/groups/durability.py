@@ -24,7 +24,6 @@ from quorate.model.text.formatting import pluralize
 
 NODE_LIST_PROPERTIES: Final = ("asynchronous_nodes", "never_primary_nodes")
 _COMMIT_DEFAULTS: Final = {"synchronous_standbys": 1, "required_standbys": 0, "asynchronous_nodes": ()}
-"""The properties that say which replicas a commit waits for, with their defaults."""
 _DEFAULTS: Final = {**_COMMIT_DEFAULTS, "never_primary_nodes": ()}
 _DURABILITY_FIELDS: Final = (*_DEFAULTS, "standbys", "possible_owners")
 

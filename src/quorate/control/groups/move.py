@@ -100,7 +100,6 @@ def move_group(
 def _switchover_warnings(
     view: ClusterView, group: GroupSpec, to: int, change_context: ChangeContext
 ) -> Iterator[Problem]:
-    """Warn if the primary reports a problem, or if commits would block after the switchover."""
     spec = replicated_resource(view, group.id)
     if spec is None or not is_primary_running(view, spec):
         return

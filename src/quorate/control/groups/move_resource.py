@@ -94,7 +94,6 @@ def move_to_group(
 
 
 def _owner_problems(view: ClusterView, source: GroupSpec, target: GroupSpec) -> list[Problem]:
-    """Return a problem if the two groups are not on the same node, or if their node is not up (RS-09)."""
     source_assignment, target_assignment = assignment_of(view, source.id), assignment_of(view, target.id)
     for group in (source, target):
         if fencing_shortfall(view, group.id) is not None:

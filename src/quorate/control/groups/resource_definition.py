@@ -391,7 +391,6 @@ def _unit_warnings(view: ClusterView, type_name: str) -> list[Problem]:
 
 
 def _canonical(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
-    """Return the properties under their canonical names, without secrets and without None (meaning the default)."""
     named = ((key, manifest.find(override_property_name(key))) for key, value in given.items() if value is not None)
     return {manifest.key_of(key): given[key] for key, found in named if found is not None and not found.secret}
 
@@ -523,7 +522,6 @@ def _owner_removed_problems(view: ClusterView, spec: ResourceSpec, owners: tuple
 def _delayed_change_warnings(
     view: ClusterView, manifest: Manifest, before: ResourceSpec, after: ResourceSpec
 ) -> list[Problem]:
-    """Warn about changed properties that take effect only at the resource's next start."""
     assignment = assignment_of(view, after.group)
     owner = str(assignment.owner) if assignment is not None else ""
     old, new = effective_values(before.properties, owner), effective_values(after.properties, owner)

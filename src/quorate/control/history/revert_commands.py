@@ -103,7 +103,6 @@ def _bind_command(
     *request: *Request,
     new_id: str = "",
 ) -> RevertCommand:
-    """Bind a command to its arguments. An object that the command creates gets the id `new_id`."""
 
     def step(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         return command(view, *request, replace(change_context, id=new_id) if new_id else change_context)
@@ -148,7 +147,6 @@ def _delete_object(view: ClusterView, key: str) -> Iterator[RevertCommand]:
 
 
 def _recreate_object(target: RevertTarget, record: Value) -> Iterator[RevertCommand]:
-    """Yield the commands that recreate a deleted object with its previous id."""
     match record:
         case GroupSpec():
             new = NewGroup(
@@ -350,7 +348,6 @@ def _network(view: ClusterView, now: NetworkSpec, wanted: NetworkSpec) -> Iterat
 def _restore_checkpoints(
     own: str, now: tuple[Checkpoint, ...], wanted: tuple[Checkpoint, ...]
 ) -> Iterator[RevertCommand]:
-    """Yield the commands that restore a resource's checkpoint definitions, with their previous ids."""
     for point in now:
         if point not in wanted:
             yield _bind_command(checkpoints.remove_checkpoint, own, point.id)
@@ -390,7 +387,6 @@ def _nodes(view: ClusterView, numbers: tuple[int, ...]) -> tuple[str, ...]:
 
 
 def _expression(target: RevertTarget, view: ClusterView, expression: DependencyExpression) -> str:
-    """Format a dependency expression with current resource names, or the recorded names of deleted resources."""
 
     def name(own: str) -> str:
         known = view.resources.get(own)

@@ -39,7 +39,6 @@ _COMMANDS: Final = {
     "network": networks.change_network,
     "interface": networks.change_interface,
 }
-"""The command that sets common properties, for each kind of object that has only common properties."""
 
 
 def validate_resource_properties(

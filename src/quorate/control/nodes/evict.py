@@ -73,7 +73,6 @@ def _proof_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
 
 
 def _unmovable_group_problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem]:
-    """Return a problem for each group that cannot leave the node, and for each resource that can run only there."""
     found: list[Problem] = []
     if node.node in view.authority.up():
         for group in unmovable_groups(view, node.node):

@@ -44,7 +44,6 @@ from quorate.schema.explanations import (
 )
 
 MAX_NAMES_IN_HEADLINE: Final = 4
-"""The maximum number of nodes or groups that an explanation's summary lists. Beyond that, it gives a count."""
 
 
 def decision_time_now(context: ReadContext) -> DecisionTime:
@@ -94,7 +93,6 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
 def _group_headline(
     view: ClusterView, group: str, found: GroupStateExplanation, state: GroupState
 ) -> tuple[str, tuple[str, ...]]:
-    """Return a group's one-sentence summary, and a sentence on how it came to its node if the summary omits that."""
     name, owner, assignment = found.group, found.owner_name, assignment_of(view, group)
     arrival = f", {found.arrival}" if found.arrival else ""
     if found.running and view.groups[group].record.is_cloned:

@@ -140,7 +140,6 @@ def _pending_change_warnings(view: ClusterView, resource: ResourceSpec, status: 
 def _restart_warnings(
     view: ClusterView, resource: ResourceSpec, status: ResourceStatus, wall_s: float
 ) -> list[Problem]:
-    """Return a warning if a resource looks healthy, but was recently restarted several times."""
     assignment, period_s = assignment_of(view, resource.group), resource.restart_period_ms / 1000
     is_recent = not period_s or wall_s - status.failed_at_s < period_s
     if assignment is None or status.state != "online" or status.completed_restarts < 2 or not is_recent:
@@ -224,7 +223,6 @@ def _missing_instance_warnings(view: ClusterView, group: GroupView, wall_s: floa
 
 
 def _reported_cause(view: ClusterView, group: str) -> str:
-    """Return the most important error that a resource of the group reports; empty if there is none."""
     members = sorted(view.resources_of.get(group, {}).values(), key=lambda spec: (not spec.critical, spec.name))
     for spec, status in ((spec, display_status(view, spec)) for spec in members):
         if status.state in FAILED_STATES and status.detail:
@@ -241,7 +239,6 @@ def _reported_cause(view: ClusterView, group: str) -> str:
 
 
 def _explained_cause(view: ClusterView, group: GroupView, wall_s: float) -> str:
-    """Return the reason why a group is not running, from the placement explanation, or "" if there is none."""
     if group.state not in {"offline", "on_hold"}:
         return f"it is moving to {group.moving_to}" if group.moving_to else ""
     found = explain_group(view, group.id, decision_time_at(view, wall_s, {}))

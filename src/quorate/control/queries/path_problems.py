@@ -87,7 +87,6 @@ def _mtu_warnings(view: ClusterView) -> list[Problem]:
 
 
 def _strict_rp_filter_warnings(view: ClusterView) -> list[Problem]:
-    """Warn about multihomed nodes with strict reverse path filtering (`rp_filter`)."""
     networks = [known.record for known in view.networks.values() if known.record.carries_heartbeats]
     strict = []
     for node, known in sorted(view.nodes.items()):

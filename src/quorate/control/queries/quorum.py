@@ -35,7 +35,6 @@ QUORUM_MODEL_NUMBERS: Final = {"node_majority": 1, "node_and_disk_majority": 3, 
 """The number that Windows Server failover clusters use for each quorum model (QU-31)."""
 
 STALE_DATA_PROBLEM_CODES: Final = STORE_OUTAGE_CODES | {"light_witness_waits"}
-"""The codes of problems that mean that this node's view of the cluster may be stale."""
 
 
 def show_quorum(context: Context) -> QuorumView:

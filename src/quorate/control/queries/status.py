@@ -264,7 +264,6 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
 
 
 def _forecast_problems(view: ClusterView, wall_s: float) -> list[Problem]:
-    """Warn about each node whose loss would leave groups offline, except in a single-node cluster."""
     if len(view.nodes) < 2:
         return []
     found: list[Problem] = []
@@ -303,7 +302,6 @@ def _quorum_problems(context: ReadContext) -> list[Problem]:
 
 
 def _network_problems(view: ClusterView) -> list[Problem]:
-    """Warn about networks that are down or partitioned, and if the nodes have only one heartbeat network."""
     networks = view_networks(view)
     blocked = {frozenset(node_name(view, node) for node in pair) for pair in find_blocked_pairs(view)}
     found = [

@@ -25,22 +25,18 @@ GROUP_START_ALERT_DELAY_S: Final = 30.0
 RESOLVE_AFTER_S: Final = 10.0
 """Seconds that a problem must be absent before its alert is resolved."""
 MAX_INCIDENT_AGE_S: Final = 3600.0
-"""Maximum age of an incident that still becomes an alert, in seconds."""
 INITIAL_RETRY_DELAY_S: Final = 10.0
 MAX_RETRY_DELAY_S: Final = 600.0
-"""Maximum delay before a notification is retried, in seconds. The delay doubles with each attempt."""
 MAX_DELIVERY_ATTEMPTS: Final = 150
 """Maximum attempts for one notification. Together they take about a day."""
 MAX_STORED_ALERTS: Final = 100
 NODE_DOWN_CODE: Final = "node_not_up"
 NODE_LOSS_WARNING_CODES: Final = frozenset({"store_no_further_loss", "no_failover_target"})
-"""The warnings that the loss of a node can cause. The alert about the node includes them."""
 CORRELATION_WINDOW_S: Final = 10.0
 """A problem that began more than this many seconds before a node was lost has another cause."""
 
 NotificationPhase = Literal["began", "ended"]
 AlertKey = tuple[str, str]
-"""The kind and the subject of an alert."""
 
 
 class AlertTracker(MutableState):

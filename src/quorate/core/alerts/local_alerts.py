@@ -26,7 +26,6 @@ LOCAL_ALERT_DELAY_S: Final = 30.0
 BOOT_ALERT_DELAY_S: Final = 120.0
 """How long a node sends no alert after its sentinel has started, because the other nodes may still be booting."""
 MAX_SENDING_NODES: Final = 2
-"""How many nodes of one network partition send the alert, besides the coordinator."""
 MAX_LISTED_NAMES: Final = 8
 
 

@@ -63,7 +63,6 @@ from quorate.model.resources.workload import (
 from quorate.model.text.formatting import format_repeat_count, format_time_span, pluralize
 
 MAX_INSTANCES_EXPLAINED = 3
-"""The maximum number of broken instances for which the explanation of a cloned group gives remedies."""
 
 
 class NodeRank(LocalValue):

@@ -22,7 +22,6 @@ from quorate.model.messages.message import with_node_prefix
 from quorate.model.resources.workload import Assignment, GroupSpec
 
 OWNER_REPORT_TIMEOUT_S: Final = 20.0
-"""Seconds after which a node that has not reported on a newly assigned group is considered unresponsive."""
 ADMIN_BLOCK_CODES: Final = frozenset({"node_paused", "node_draining", "node_in_maintenance"})
 
 

@@ -24,7 +24,6 @@ _DEPARTURES: Final = {
     "node_evicted_soon": "was evicted",
 }
 _UNINFORMATIVE: Final = frozenset({"by_number", "named_by_request", "owner_returned", "excluded_this_round"})
-"""Reasons that add nothing to the cause."""
 
 
 class PlacementCause(LocalValue):
@@ -114,5 +113,4 @@ def _failed_at_s(view: ClusterView, current: Assignment, node: int, resource: st
 
 
 def _before(at_s: float, current: Assignment) -> float:
-    """Return the time of an event, or 0.0 if it is later than the assignment and so belongs to another event."""
     return at_s if at_s <= current.at_s else 0.0

@@ -21,7 +21,6 @@ from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation
 from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 
 MAX_RECORDED_FENCE_ATTEMPTS: Final = 20
-"""The number of fence attempts that are kept for each node."""
 
 FenceLevel = tuple[FenceDevice, ...]
 

@@ -88,7 +88,6 @@ class _TargetSearch:
     placement_state: PlacementState
     checks_left: int
     nodes: list[int] = field(init=False)
-    """Nodes that can take groups, least loaded first."""
     known: dict[tuple[object, ...], bool] = field(default_factory=dict)
     """Cached results, by owner and placement requirements: whether another node could take such a group."""
     lowest: dict[int, int] = field(default_factory=dict)

@@ -205,7 +205,6 @@ class _Simulation:
         return Prediction(tuple(self.steps), unserved, settled, waiting)
 
     def _declare_down_confirmed(self) -> None:
-        """Declare down the unreachable nodes that are confirmed to be powered off (rule 10)."""
         records: list[tuple[str, Value]] = []
         for node, known in sorted(self.view.authority.up().items()):
             attestation = attestation_of(known.record)
@@ -217,7 +216,6 @@ class _Simulation:
         self._write(records)
 
     def _admit_needed_nodes(self) -> bool:
-        """Admit the quarantined nodes that are now needed. Return True if there were any."""
         view, wall_s = self.view, self.decision_time.wall_s
         records: list[tuple[str, Value | None]] = []
         for node in quarantined_joining_nodes(view, wall_s):
@@ -230,7 +228,6 @@ class _Simulation:
         return bool(records)
 
     def _stop_empty_nodes(self) -> bool:
-        """Stop the nodes that are shutting down (behaviours 02 §7.4). Return True if there were any."""
         stopping_nodes = [node for node in sorted(self.view.authority.up()) if self.view.node_intent(node).stopping]
         self._stop_nodes(stopping_nodes, "released")
         return bool(stopping_nodes)

@@ -21,7 +21,6 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceState, should_be_online
 
 MAX_OWNER_SIMULATION_STEPS: Final = 10_000
-"""The maximum number of simulated steps for one group. A chain of dependencies takes one step per resource."""
 
 STATE_AFTER_TRANSITION: Final[Mapping[ResourceState, ResourceState]] = {"starting": "online", "stopping": "offline"}
 

@@ -115,7 +115,6 @@ class ResourceOrder:
         )
 
     def _needing(self, resource: str) -> Iterator[ResourceSpec]:
-        """Yield the resources that depend on `resource` and have no online alternative to it."""
         for other, part in self._dependents.get(resource, ()):
             if not any(p != resource and p in self._runs and self._runs[p].state == "online" for p in part):
                 yield other

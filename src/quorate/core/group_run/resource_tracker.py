@@ -265,5 +265,4 @@ def _as_spare(status: ResourceStatus) -> ResourceStatus:
 
 
 def _elapsed_ms(since: float, now: float) -> int:
-    """Return the milliseconds between two clock readings: at least 1, unless they are equal (as in a dry run)."""
     return max(1, round(1000 * (now - since))) if now > since else 0

@@ -321,7 +321,6 @@ class GroupController:
     def _apply_policy(
         self, now: float, members: Mapping[str, ResourceSpec], wanted: Mapping[str, bool], *, paused: bool
     ) -> list[float]:
-        """Apply the restart policy to failed resources. Return the times when the next restarts are due."""
         due: list[float] = []
         for resource, spec in members.items():
             run = self.resources[resource]

@@ -118,7 +118,6 @@ class StartOrder:
         return self._online_since_s(group) is not None
 
     def _online_since_s(self, group: str) -> float | None:
-        """Return the owner's wall-clock time since which the group, or any of its instances, is online; or None."""
         if instances := self.view.instances.get(group):
             return min(
                 (at_s for own in instances.values() if (at_s := self._online_since_s(own)) is not None), default=None
@@ -180,7 +179,6 @@ class StartOrder:
 
     @cached_property
     def _highest_starting_priority(self) -> int:
-        """The highest priority of all groups that are starting automatically; -1 if no group is."""
         priorities = {known.record.priority for known in self.view.groups.values() if not known.record.is_core}
         if len(priorities) < 2:
             return -1

@@ -13,7 +13,6 @@ from quorate.model.resources.unmanaged import VIRTUAL_MACHINE_TYPE, UnmanagedSer
 from quorate.model.resources.workload import STOPPED_STATES, Reason, ResourceSpec, should_be_online
 
 MIN_REPORTING_RELEASE: Final = 4
-"""The first release whose nodes report servers that were started outside the cluster."""
 
 VmAction = Literal["own", "undecided", "report", "stop"]
 LeaseValidity = Literal["valid", "awaited", "missing"]

@@ -14,7 +14,6 @@ from quorate.model.problems import Problem, error, warning
 
 BACKUP_RETRY_INTERVAL_S: Final = 300.0
 CLOCK_TOLERANCE_S: Final = 60.0
-"""If the last backup's timestamp is more than this many seconds in the future, the schedule ignores it."""
 
 
 def is_backup_due(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> bool:

@@ -22,15 +22,12 @@ from quorate.model.monitoring.availability import (
 )
 
 RECORD_INTERRUPTION_AFTER_S: Final = 60.0
-"""An interruption that has lasted this many seconds is recorded before it ends."""
 COORDINATOR_ALIVE_INTERVAL_S: Final = 60.0
 """How often the coordinator records that it is alive, in seconds."""
 END_TIME_TOLERANCE_S: Final = 0.5
-"""Two nodes observe the end of the same interruption within this many seconds of each other."""
 QUORUM_LOSS_GAP_S: Final = 150.0
 """If no coordinator has recorded itself as alive for this many seconds, the cluster had lost quorum."""
 LOSS_DETECTION_WINDOW_S: Final = 120.0
-"""How long the cluster may need, in seconds, to declare nodes down that failed while there was no coordinator."""
 RETENTION_MONTHS: Final = 13
 
 MonthResolver = Callable[[float], tuple[str, float]]

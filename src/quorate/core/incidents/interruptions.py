@@ -32,11 +32,8 @@ from quorate.model.resources.workload import (
 )
 
 PLANNED_MOVE_CAUSES: Final = frozenset({"moved", "drained", "failback"})
-"""The assignment causes of planned moves, in which the cluster moves a healthy group."""
 START_GRACE_PERIOD_S: Final = 60.0
-"""A requested start is not counted as downtime if the group is online within this many seconds."""
 INTERRUPTION_RETENTION_S: Final = 300.0
-"""How long an ended interruption is remembered, in seconds, in case this node becomes the coordinator."""
 
 
 class EndedInterruption(LocalValue):
@@ -59,14 +56,12 @@ class InterruptionRecorder:
         """The current interruptions, by group id."""
         self.ended: list[EndedInterruption] = []
         self._requested: set[str] = set()
-        """The groups whose current interruption began with a requested start."""
         self._silent_since_s: dict[int, float] = {}
         """When each suspected node sent its last heartbeat. Its groups may have stopped at that time."""
         self._resumptions = ResumptionTracker()
         self._stopped_s: dict[int, tuple[float, float]] = {}
         """When each node last stopped, as (time in its member record, time on the local clock)."""
         self._owners: dict[str, tuple[int, str]] = {}
-        """The last known owner of each group, with its incarnation."""
         self.gap: Interruption | None = None
         """The long period without a coordinator before this node took the role, if any. Node failures detected
         before `gap_counts_until_s` are attributed to it."""

@@ -37,7 +37,6 @@ class _Lapse(MutableState):
     boots: frozenset[str]
     """The boot ids of the unreachable nodes. A node that comes back after a reboot was not partitioned."""
     owned: tuple[str, ...]
-    """The groups that ran on this node when the lease expired."""
     was_reached: bool = False
     """True if packets arrived although no heartbeats did. Clients were then served until the lease expired."""
     frozen: tuple[str, ...] = ()
@@ -55,7 +54,6 @@ class LeaseExpiryTracker:
         self._received_when_alone: int | None = None
         self._last: _Lapse | None = None
         self._pauses: list[NodePause] = []
-        """The stalls and network outages that are not in the store yet."""
         self._stalled_at: float | None = None
 
     def handle_report(self, report: Report, wall_s: float) -> None:

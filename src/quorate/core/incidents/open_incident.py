@@ -17,9 +17,7 @@ from quorate.model.monitoring.incident import Incident, IncidentCause, IncidentE
 from quorate.model.text.formatting import join_names, pluralize
 
 MAX_DETAILED_GROUPS = 20
-"""With more groups than this, an incident's timeline has only the first and the last entry of each kind of step."""
 MAX_NAMED_GROUPS: Final = 3
-"""An incident's summary names at most this many groups with the same outcome. More are only counted."""
 _OUTCOMES: Final[dict[IncidentOutcome, str]] = {
     "on_hold": "went on hold",
     "failed": "stayed down",

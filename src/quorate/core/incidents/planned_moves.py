@@ -26,7 +26,6 @@ from quorate.model.text.formatting import format_duration_ms, humanize_identifie
 MOVE_QUIET_PERIOD_S: Final = 2.0
 """A request's moves are complete when no group has moved for this many seconds. A drain moves some groups later."""
 MAX_MOVE_TRACKING_S: Final = 1800.0
-"""Seconds after which planned moves are recorded even if some groups have not reached a final state."""
 MAX_GROUPS_PER_RECORD: Final = 100
 MAX_UNWRITTEN_MOVE_RECORDS: Final = 50
 
@@ -39,7 +38,6 @@ class _Request(MutableState):
 class _OpenMoves(MutableState):
     began_s: float
     last_s: float
-    """The time of the most recent progress."""
     groups: dict[str, AffectedGroup] = {}
 
     def is_over(self, now_s: float) -> bool:

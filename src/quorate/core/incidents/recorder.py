@@ -41,7 +41,6 @@ from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupSta
 from quorate.model.text.formatting import pluralize
 
 MAX_INCIDENT_DURATION_S = 1800.0
-"""Seconds after which an incident is closed even if some of its groups have not reached a final state."""
 MAX_UNWRITTEN_INCIDENTS = 50
 SAME_CAUSE_WINDOW_S = 0.5
 """Node failures within this many seconds form one incident. For lease expiries, the lease duration is added."""
@@ -332,7 +331,6 @@ class IncidentRecorder:
         return next(own for own in ids if own not in self._open and own not in self.ended)
 
     def _add_preempted_group(self, view: ClusterView, group: str, now_s: float) -> None:
-        """Add a group to an incident if an affected group preempted it, or if it depends on a failed clone instance."""
         assigned, before = view.assignments.get(group), self._owned.get(group)
         if assigned is None or assigned.record.cause not in {"preempted", "followed"} or group not in view.groups:
             return
@@ -382,7 +380,6 @@ def _already_failed_groups(view: ClusterView) -> dict[str, int]:
 
 
 def _failing(view: ClusterView, group: str, status: GroupStatus) -> tuple[str, str] | None:
-    """Return (resource name, error) for a failed resource of the group, or None."""
     for resource in view.resources_of.get(group, {}).values():
         one = status.resources.get(resource.id)
         if one is not None and (one.state in FAILED_STATES or one.state == "unable_to_stop"):

@@ -12,7 +12,6 @@ from quorate.model.resources.workload import is_desired_online, is_in_desired_st
 FINAL_OUTCOME_DELAY_S = 5.0
 """Seconds without a new placement decision after which a failed or on-hold group's outcome is considered final."""
 _UNINFORMATIVE = frozenset({"owner_lost", "excluded_this_round", "by_number"})
-"""Reason codes that add nothing to an incident's summary."""
 
 
 class AffectedGroup(MutableState):

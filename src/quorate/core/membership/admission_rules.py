@@ -65,7 +65,6 @@ def _lacks_vote_of(view: ClusterView, node: int) -> bool:
 
 
 def _is_down_without(view: ClusterView, group: GroupSpec, node: int, wall_s: float) -> bool:
-    """Return True if the current members cannot bring the group online, but `node` might."""
     members = view.resources_of.get(group.id, {}).values()
     if not members or any(spec.possible_owners and node not in spec.possible_owners for spec in members):
         return False

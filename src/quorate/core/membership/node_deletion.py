@@ -20,7 +20,6 @@ from quorate.model.security.shared_keys import next_rotation
 
 MAX_CLEANUP_WRITES: Final = 500
 MAX_CLEANUP_BYTES: Final = 512 << 10
-"""The maximum number of writes, and their approximate size, in one cleanup transaction. etcd allows more."""
 
 
 def eviction_tombstone(eviction: EvictionRequest, spec: NodeSpec, at: str, at_s: float) -> EvictedNode:

@@ -21,7 +21,6 @@ from quorate.model.cluster.membership import NodeFailureHistory
 from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 
 FAILURE_WINDOW_S: Final = 3600.0
-"""Sliding window in which a node's failures count toward quarantine, in seconds."""
 
 MAX_RECORDED_FAILURES: Final = 64
 

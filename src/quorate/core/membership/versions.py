@@ -16,7 +16,6 @@ PROPERTY_FUNCTIONAL_LEVELS: Final = {
     ("postgresql", "verify_schedule"): 4,
     ("replicated_disk", "disk_timeout_ms"): 4,
 }
-"""The functional level that each property newer than version 1.0 requires."""
 
 
 class ReleaseRange(LocalValue):

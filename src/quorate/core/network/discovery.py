@@ -243,7 +243,6 @@ def _nodes_with_new_addresses(view: ClusterView, networks: Iterable[NetworkSpec]
 
 
 def _address_in(here: Iterable[Interface], prefix: str, recorded: str) -> str:
-    """Return the node's address in the subnet `prefix`, preferably the `recorded` one; empty if it has none."""
     subnet = ipaddress.ip_network(prefix)
     found = [str(interface.ip) for interface in here if interface.network == subnet]
     return recorded if recorded in found else next(iter(found), "")

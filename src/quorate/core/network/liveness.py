@@ -15,7 +15,6 @@ from quorate.core.authority.messages import Heartbeat, Peer
 MAX_MISSED_HEARTBEATS = 2
 """A path gets the shorter timeout once it has missed this many heartbeats that another network delivered."""
 _SIGNIFICANT_FIELDS: Final = attrgetter("ended", "released_epoch", "up", "acting", "epoch", "heard", "suspended")
-"""Getter for the heartbeat fields whose change is significant."""
 
 
 @dataclass(slots=True)
@@ -42,7 +41,6 @@ class PeerMonitor:
         self._latest_heartbeats: dict[Peer, _PeerHeartbeat] = {}
         self._watched: dict[Peer, float] = {}
         self._due = 0.0
-        """Cached earliest time at which a monitored peer can time out."""
 
     def set_intervals(self, paces: PeerTimings) -> None:
         """Use the heartbeat intervals and suspicion times of `paces` from now on."""

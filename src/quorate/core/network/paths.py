@@ -22,7 +22,6 @@ from typing import NamedTuple
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 
 LOSS_WINDOW_HEARTBEATS = 64
-"""The number of recent heartbeats over which a path's loss rate is measured."""
 RTT_SMOOTHING_DIVISOR = 8
 """Divisor of the moving average of round-trip times: a new sample has a weight of 1/8 (RFC 6298)."""
 HEARTBEATS_PER_MTU_PROBE = 8
@@ -30,7 +29,6 @@ HEARTBEATS_PER_MTU_PROBE = 8
 MTU_PROBE_LOSS_THRESHOLD = 3 * HEARTBEATS_PER_MTU_PROBE
 """After more heartbeats than this without an MTU probe, a path is reported as dropping large packets."""
 MAX_HEARTBEAT_HISTORY = 40
-"""The maximum number of heartbeats recorded for diagnosing a lost path (RouteHistoryLength)."""
 
 
 class PathState(NamedTuple):
@@ -91,7 +89,6 @@ class _Path:
     round_trip_s: float = -1.0
     received_at: float = 0.0
     since_large: int = 0
-    """The number of heartbeats that have arrived since the last large datagram."""
     peer_gets_large: bool = True
     lost: bool = False
     history: tuple[tuple[int, int], ...] = ()

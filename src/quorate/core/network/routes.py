@@ -14,7 +14,6 @@ from collections.abc import Mapping
 from typing import Final
 
 HOLD_DOWN_S: Final = 5.0
-"""How long a better network must have worked before a route returns to it, in seconds."""
 
 
 class RouteSelector:

@@ -23,7 +23,6 @@ from quorate.model.resources.workload import GroupSpec, Reason
 
 PlacementMode = Literal["place", "failover", "move", "failback"]
 _ReasonMaker = Callable[[int, int], Reason]
-"""A function that builds a reason from a node and its score under a rule."""
 
 
 class RankingRule(LocalValue):
@@ -105,7 +104,6 @@ def ranking_rules(
 
 
 def _fault_domain_rules(placement_state: PlacementState, group: GroupSpec, nodes: list[int]) -> Iterator[RankingRule]:
-    """Yield the rules that put groups of one class in different sites if possible, else in different racks."""
     for kind, names in ((ANTI_AFFINITY, group.anti_affinity_class_names), (SPREAD, group.spread_class_names)):
         for domain, places in placement_state.fault_domains.items() if names else ():
             near = placement_state.count_by_location(group, kind, names, places)

@@ -138,7 +138,6 @@ def _promotion_obstacle(view: ClusterView, spec: ResourceSpec, current: Assignme
 def _is_behind(
     view: ClusterView, spec: ResourceSpec, current: Assignment, record: ReplicationRecord, node: int
 ) -> bool:
-    """Return True if an initialized replica must catch up with the primary before the group can move to it."""
     latest, is_asynchronous = record.durability[-1:], node in durability_policy_of(view, spec).asynchronous
     if current.phase != "run" or not view.owner_is_up(current) or not latest or latest[0].primary != current.owner:
         return False

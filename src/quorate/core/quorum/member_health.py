@@ -18,7 +18,6 @@ SLOW_FSYNC_MS: Final = 100
 FSYNC_ROUNDING_MS: Final = 50
 """The fsync time is rounded to a multiple of this value, because every new value causes a write to the store."""
 MIN_FSYNC_SAMPLES: Final = 5
-"""The minimum number of writes between two checks from which a mean is calculated."""
 _DETAIL_LIMIT: Final = 240
 
 _CAUSE: Final = re.compile(

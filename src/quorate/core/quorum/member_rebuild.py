@@ -16,7 +16,6 @@ from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import RaftLogPosition
 
 DUPLICATE_NODE_DETECTION_S: Final = 60.0
-"""If a node's previous machine still runs, other nodes notice it within this many seconds."""
 
 
 def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: float) -> str:

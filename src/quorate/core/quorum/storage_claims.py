@@ -27,7 +27,6 @@ ARBITRATION_TIMEOUT_S: Final = 20.0
 """A node releases the quorum storage if it gets no lease within this time (QuorumArbitrationTimeMax)."""
 
 HEARTBEATS_PER_CLAIM_READ: Final = 5
-"""Heartbeat intervals between reads of the quorum storage's claim, on a node that does not want to hold it."""
 
 MAX_FAILED_STARTS: Final = 5
 """After this many early exits of the storage's member, the node gives up control, so that another node can try."""

@@ -13,7 +13,6 @@ from quorate.core.placement.replicas import has_replica
 from quorate.core.view.cluster_view import ClusterView
 
 STUCK_STOP_THRESHOLD_S: Final = 2.0
-"""Seconds after lease expiry from which a node that is still stopping resources reports itself as stuck."""
 
 
 def suspend_obstacle(view: ClusterView, group: str) -> str:
@@ -109,7 +108,6 @@ def _nodes_without_lease(view: ClusterView, node: int, report: Report) -> set[in
 
 
 def _stuck_stopping_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
-    """Return the nodes that lost their lease a while ago, and have not finished stopping their resources."""
     found = {node} if report.is_ending and report.now - report.lease_until >= STUCK_STOP_THRESHOLD_S else set()
     for one in report.heard:
         if one.up or one.silent or one.ended == one.peer.incarnation or one.peer.node in view.authority.joins:
@@ -121,7 +119,6 @@ def _stuck_stopping_nodes(view: ClusterView, node: int, report: Report) -> froze
 
 
 def _unreachable_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
-    """Return the other nodes that are recorded as up, but whose heartbeats do not arrive at `node`."""
     heard = {one.peer for one in report.heard if not one.silent}
     return frozenset(other for other, known in view.authority.up().items() if peer_of(known.record) not in heard) - {
         node

@@ -21,9 +21,7 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.objects import LeaseChoice
 
 ETCD_START_ALLOWANCE_S: Final = 1.5
-"""The time that a takeover allows for the start of another etcd member, in seconds."""
 LEASE_SAFETY_FACTOR: Final = 1.5
-"""The recommended lease duration, as a multiple of the longest measured stall or outage."""
 RECOMMENDED_DISK_LEASE_MS: Final = 12_000
 """With this lease, a group that cannot be suspended survives a network outage of 10 s."""
 DISK_TYPES: Final = frozenset({"file_system", "replicated_disk", "lvm_volume_group", "virtual_machine"})

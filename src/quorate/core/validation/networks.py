@@ -20,7 +20,6 @@ from quorate.model.text.formatting import pluralize
 from quorate.schema.validation import MachineAddress, MachineInventory, NetworkMeasurement, ValidationCheck
 
 MAX_PACKET_LOSS: Final = 0.02
-"""The fraction of packets that may be lost on a path without a warning."""
 
 
 def _subnet(address: MachineAddress) -> str:

@@ -77,7 +77,6 @@ def propose_cluster(
 
 
 def _resolve_subnets(given: Mapping[str, str], common: Mapping[str, str], problems: list[Problem]) -> dict[str, str]:
-    """Append to `problems` for each given subnet that not all machines share."""
     found = {}
     for name, text in given.items():
         try:

@@ -11,7 +11,6 @@ from quorate.model.text.formatting import pluralize
 from quorate.schema.validation import ValidationCheck
 
 MAX_SAME_SITE_RTT_US: Final = 1000
-"""Machines with a shorter round trip, in microseconds, count as machines of one site."""
 
 
 def check_quorum(measured: Measurements) -> ValidationCheck:

@@ -21,7 +21,6 @@ _SSH_REMEDIES: Final = {
     "password is required": "let this user run sudo without a password, or log in as root",
     "not found": "install the missing program there",
 }
-"""Remedies, keyed by a substring of the error that ssh or the remote shell prints."""
 
 
 def _ssh_remedy(why: str, login: str) -> str:

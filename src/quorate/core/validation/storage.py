@@ -12,7 +12,6 @@ from quorate.model.problems import Problem, error, warning
 from quorate.schema.validation import MachineInventory, ValidationCheck
 
 NO_DISK_REASON: Final = "it has no such disk, or is a node of a cluster"
-"""The reason for not testing a disk that a machine does not report."""
 
 
 def _lock_problems(measured: Measurements) -> list[Problem]:

@@ -69,8 +69,6 @@ _NO_CLUSTER = ClusterSpec(name="", id="")
 
 
 class _Record(LocalValue):
-    """An undecoded etcd record. A value of None means that it was deleted."""
-
     key: str
     value: bytes | None
     revision: int

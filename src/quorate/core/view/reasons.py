@@ -17,7 +17,6 @@ from quorate.model.resources.workload import Reason, ResourceState, display_stat
 from quorate.model.text.formatting import humanize_identifier, pluralize, state_phrase
 
 NodeNameLookup = Callable[[int], str]
-"""A function that returns the name of a node for its number."""
 
 
 _PAST: Final = {
@@ -31,7 +30,6 @@ _PAST: Final = {
     "goes": "went",
     "needs": "needed",
 }
-"""Past tense of the verbs that occur in the reasons stored in assignments."""
 
 
 def reason_sentence(reason: Reason, name_of: NodeNameLookup, *, past: bool = False) -> str:

@@ -17,7 +17,6 @@ from typing import Any, Final, Self
 NFS_VERSION: Final = 4
 CONNECTION_TIMEOUT_S: Final = 0.1
 CONNECTION_ERROR_CODES: Final = (-errno.EIO, -errno.EINTR)
-"""The return codes of a call whose connection was lost or timed out."""
 
 
 @functools.cache

@@ -26,7 +26,6 @@ from quorate.wire.program_requests import (
 NODE_NAME: Final = "node1"
 KEYS_PATH: Final = "/v1/keys"
 STORAGE_PATH_PREFIXES: Final = (f"{KEYS_PATH}/", "/v1/locks", "/v1/node-attributes/")
-"""The prefixes of the paths whose values are stored."""
 
 
 class FakeCluster:

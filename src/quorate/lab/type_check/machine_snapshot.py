@@ -16,7 +16,6 @@ from typing import Any, Final
 from quorate.files.mounts import all_mounts
 
 HELPER_PROCESS_PATTERNS: Final = ("quorate.adapters.process.helper", "quorate-sandbox")
-"""Command line fragments of Quorate's helper processes, which are not counted as part of a resource."""
 PROGRAM_TIMEOUT_S: Final = 10.0
 
 
@@ -73,7 +72,6 @@ def _units() -> Iterator[MachineItem]:
 
 
 def _lines(kind: str, *argv: str) -> Iterator[MachineItem]:
-    """Yield nothing if the program is missing."""
     try:
         done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=PROGRAM_TIMEOUT_S)
     except (OSError, subprocess.TimeoutExpired):

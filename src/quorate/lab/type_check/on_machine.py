@@ -22,7 +22,6 @@ from quorate.runtime.command_lines import python_module_argv
 from quorate.schema.resource_types import TypeCheck
 
 RULE_TIMEOUT_S: Final = 600.0
-"""Timeout for checking one rule."""
 
 
 def check_on_machine(
@@ -81,7 +80,6 @@ def run_conformance_test_on(
 
 
 def _next_line(process: subprocess.Popen[bytes]) -> bytes:
-    """Return a process's next output line, or nothing if it has exited. Kill it on timeout."""
     assert process.stdout is not None
     timer = threading.Timer(RULE_TIMEOUT_S, process.kill)
     timer.start()

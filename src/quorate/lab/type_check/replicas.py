@@ -37,13 +37,9 @@ WRITE_TIMEOUT_S: Final = 10
 READY_TIMEOUT_S: Final = 120.0
 """Timeout until clients can write again, or until all replicas are in sync."""
 TYPICAL_FAILOVER_S: Final = 5.0
-"""The typical time for a cluster to react to the loss of a node."""
 TYPICAL_CATCH_UP_S: Final = 1.5
-"""The typical time for a small replica to catch up with the primary."""
 MIN_WRITES_AFTER_FAILURE: Final = 20
-"""How many writes must be acknowledged after a failure."""
 MAX_FIRST_WRITE_ATTEMPTS: Final = 3
-"""Maximum attempts for the first write, before any failure is injected."""
 FIRST_READ_TIMEOUT_S: Final = 2.0
 
 _WRITE_EACH: Final = read_script(__file__, "write-each", WRITE_LIMIT_S=WRITE_TIMEOUT_S)

@@ -39,15 +39,12 @@ from quorate.sdk.resource_type import ResourceFailed, ResourceProblem, ResourceT
 from quorate.sdk.testing import EventLoopBlocked, abort_if_blocked
 
 CALL_TIMEOUT_S: Final = 60.0
-"""Timeout for one method call."""
 CANCELLATION_TIMEOUT_S: Final = 10.0
 """How long to wait for a cancelled start. A resource host also calls `terminate` if a cancelled start continues."""
 SETTLE_TIMEOUT_S: Final = 2.0
-"""Timeout for a program's exit to be reported, or for the kernel to remove something."""
 START_INTERRUPTION_POINTS: Final = (0.0, 0.3, 0.7)
 """The points at which a start is interrupted, as fractions of its normal duration."""
 MAX_INVALID_VALUES: Final = 8
-"""Maximum number of properties that get an invalid value."""
 
 OVERLAID_HOST_DIRECTORIES: Final = (
     "/home",
@@ -100,7 +97,6 @@ class ConformanceTest:
         self._launcher = launcher
         self._before = take_snapshot()
         self._start_s = 0.0
-        """How long a normal start takes."""
         self._leftovers: list[MachineItem] = []
         """What remained after all programs were killed, and so would outlive the node."""
         self._context: LabContext | None = None
@@ -272,7 +268,6 @@ class ConformanceTest:
         _signal([part.pid for part in take_snapshot() - self._before], signal.SIGKILL)
 
     async def _new_instance(self, properties: Mapping[str, PropertyValue] | None = None) -> ResourceType:
-        """Return a fresh instance of the type, as a new resource host would create it."""
         if self._context is not None:
             self._context.has_lease = False
             self._context.address_table.close()
@@ -283,7 +278,6 @@ class ConformanceTest:
         return resource
 
     async def _call(self, resource: ResourceType, method: str) -> object:
-        """Call a method of the type. Raise `RuleViolation` if it fails or times out."""
         function: Callable[[], Awaitable[object]] = getattr(resource, method)
         try:
             with abort_if_blocked(CALL_TIMEOUT_S + SETTLE_TIMEOUT_S):
@@ -351,7 +345,6 @@ class ConformanceTest:
 
 
 def _invalid_value(definition: PropertyDefinition) -> PropertyValue:
-    """Return a well-formed value that cannot work."""
     if definition.kind in (PropertyKind.INTEGER, PropertyKind.NUMBER):
         return definition.maximum if definition.maximum is not None else 2**31 - 1
     if definition.form in (PropertyForm.ABSOLUTE_PATH, PropertyForm.COMMAND_LINE):
@@ -371,7 +364,6 @@ def _describe(parts: list[MachineItem]) -> str:
 
 
 async def _until(holds: Callable[[], bool]) -> bool:
-    """Poll until the condition is true. Return False if it is still false after `SETTLE_TIMEOUT_S`."""
     deadline_s = time.monotonic() + SETTLE_TIMEOUT_S
     while not holds():
         if time.monotonic() > deadline_s:

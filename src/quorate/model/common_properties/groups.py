@@ -85,7 +85,6 @@ GROUP_PROPERTIES: Final = (
 PREFERRED_OWNERS_PROPERTY: Final = group_property(
     "preferred_owners", "PreferredOwnerNodes", "names of the nodes on which the group should run, best first"
 )
-"""The property for the preferred owners. A new value replaces the whole list."""
 
 GROUP_SCHEMA: Final = PropertySchema(
     "group",

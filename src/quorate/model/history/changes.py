@@ -16,9 +16,7 @@ from quorate.model.monitoring.incident import IncidentOutcome
 
 COMPRESSION_THRESHOLD_BYTES: Final = 16 << 10
 MAX_COMPRESSED_BYTES: Final = 300 << 10
-"""Maximum size of a compressed record. Above it, the values are omitted, and the record says so."""
 MAX_UNCOMPRESSED_BYTES: Final = 32 << 20
-"""Maximum uncompressed size of one change's values."""
 
 JsonObject = dict[str, Any]
 

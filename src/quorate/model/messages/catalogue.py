@@ -61,7 +61,6 @@ PROBLEMS_BY_AREA: Final[dict[str, Messages]] = {
     "witnesses": witnesses.PROBLEMS,
     "labs and simulations": lab.PROBLEMS,
 }
-"""The error and warning messages by subject area, in the order of docs/reference/messages.md."""
 
 REASONS_BY_CATEGORY: Final[dict[str, Messages]] = {
     "decisions": reasons.REASONS,

@@ -20,7 +20,6 @@ from quorate.model.resources.properties import MAX_PARSED_VALUE_LENGTH
 DependencyExpression = tuple[tuple[str, ...], ...]
 
 EXPECTED_NAME_TEXT: Final = "a name"
-"""How error messages refer to an expected resource name."""
 
 _TOKEN: Final = re.compile(r"\[[^\[\]]*\]|[(),]|[^\s\[\](),]+|\S")
 _WORDS: Final = frozenset({"and", "or", "(", ")", ",", "]", ""})

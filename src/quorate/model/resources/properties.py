@@ -26,7 +26,6 @@ _NETWORK_SOURCE: Final = re.compile(r"[^\s/:]+:\S*")
 """SERVER:/DIRECTORY or USER@SERVER:/DIRECTORY. The server can be an IPv6 address in brackets."""
 _PLAIN_PATH: Final = re.compile(r"(/[\w.+@=,-]+( +[\w.+@=,-]+)*)+")
 _RESERVED_SHARES: Final = frozenset({"global", "homes", "printers"})
-"""Names that have a meaning of their own in the configuration of Samba."""
 _VOLUME: Final = re.compile(r"(/[^:]*|[A-Za-z0-9][A-Za-z0-9_.-]*):/[^:]*(:[^:]*)?")
 _BASE64: Final = re.compile(r"[A-Za-z0-9+/]+={0,2}")
 _AMOUNT: Final = re.compile(r"[0-9]{1,15}")

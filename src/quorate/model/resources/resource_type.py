@@ -43,7 +43,6 @@ DISK_HANDLE_KINDS: Final = frozenset({"file_system", "replicated_disk"})
 """The kinds of storage objects that the sentinel releases, but for which the kernel guarantees no deadline."""
 
 HANDLE_KINDS: Final = KERNEL_ENFORCED_HANDLE_KINDS | DISK_HANDLE_KINDS | {"unknown"}
-"""Everything that `Manifest.handle_kinds` can contain. *unknown* stands for all changes that only the type can undo."""
 
 
 class ResourceClass(enum.IntEnum):

@@ -50,7 +50,6 @@ _CHANGERS: Final = frozenset(
 )
 """Programs whose changes to the machine outlive all processes."""
 _IP_CHANGE: Final = re.compile(r"\bip\s[^;|&]*\b(add|del|delete|replace|set|flush)\b")
-"""Matches an `ip` call that changes something. Many units only use it to wait for an address."""
 _UNIT_START: Final = re.compile(r"\b(systemctl|service|invoke-rc\.d)\s[^;|&]*\b(re)?start\b")
 _AT_BOOT: Final = frozenset({"local-fs.target", "remote-fs.target", "multi-user.target", "sysinit.target"})
 
@@ -123,7 +122,6 @@ def _refusal(unit: str, own: UnitProperties) -> str:
 
 
 def _is_mounted_on_demand(mount: UnitProperties) -> bool:
-    """Return True if systemd mounts this disk or share for the units that need it, and not at every boot."""
     source = mount.get("What", "")
     has_data = source.startswith("/") or ":" in source
     return has_data and bool(mount.get("FragmentPath")) and not _names(mount, "WantedBy", "RequiredBy") & _AT_BOOT

@@ -102,7 +102,6 @@ def decode_complete_lines(data: bytes, limit: int, *, keep_tail: bool = False) -
 
 
 def _longest_prefix(data: bytes, forms: Sequence[bytes]) -> int:
-    """Return the length of the longest suffix of the data that is a prefix of one of the sorted forms."""
     for at in range(len(data)):
         end = data[at:]
         place = bisect_left(forms, end)

@@ -10,7 +10,6 @@ import pwd
 from typing import Final
 
 CONSOLE_USER: Final = "quorate-console"
-"""The user that the Debian package creates."""
 FALLBACK_UID: Final = 65_530
 """The UID and GID to use if that user does not exist.
 

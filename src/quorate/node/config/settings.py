@@ -76,7 +76,6 @@ SETTING_DESCRIPTIONS: Final = {
     "proxy": "HTTP proxy for webhooks, object stores, clouds and image pulls, such as http://proxy:3128. Empty: none.",
     "no_proxy": "Hosts, domains and subnets that this node reaches without the proxy, separated by commas.",
 }
-"""The comment that a new node.toml has for each setting."""
 
 _PORT: Final = (1, 65535)
 SETTING_RANGES: Final = {
@@ -90,7 +89,6 @@ SETTING_RANGES: Final = {
     "watchdog_timeout_s": (1, 300),
     "shutdown_limit_s": (0, 86_400),
 }
-"""The minimum and maximum of each numeric setting."""
 
 
 def load(path: Path) -> Settings:

@@ -51,7 +51,6 @@ if TYPE_CHECKING:
 
 METRICS_RETRY_INTERVAL_S = 0.3
 STORAGE_CHECK_TIMEOUT_S = 5.0
-"""How long to wait for a quorum storage to respond. Slower storage counts as unfit."""
 PREFLIGHT_TIMEOUT_S: Final = 2.0
 """Seconds after which an unresponsive check process is killed."""
 MAX_CONCURRENT_CHECKS: Final = 4

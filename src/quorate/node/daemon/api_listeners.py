@@ -47,11 +47,9 @@ class ApiListeners:
         self._server: ApiServer | None = None
         self._forwarder: Forwarder | None = None
         self._console_proxy: ConsoleProxy | None = None
-        """Proxies browser connections to the web console. None if this node has no console."""
         self._changing_cluster_listeners = asyncio.Lock()
         self.listening = asyncio.Event()
         self._own_addresses = set[str]()
-        """The addresses of this node at which it listens. Empty until the API has started."""
         self._cluster_addresses: tuple[str, ...] = ()
 
     def start(self) -> None:

@@ -60,7 +60,6 @@ from quorate.runtime.threads import ThreadLimiter, in_thread
 
 HOUSEKEEPING_THREADS: Final = 16
 ALERT_THREADS: Final = 8
-"""How many of the housekeeping threads may wait for alert receivers."""
 
 
 class BackgroundTasks:

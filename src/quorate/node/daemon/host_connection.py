@@ -108,7 +108,6 @@ class HostConnection:
         self._pending: dict[int, asyncio.Future[channel.ControlResponse]] = {}
         self._request_ids = itertools.count(1)
         self._maintained: set[str] = set()
-        """The resources that are in maintenance, as this host reports."""
         self._awaiting_online: dict[str, tuple[ResourceState, str] | None] = {}
         """The resources that were sent `Online` and have not responded yet.
 

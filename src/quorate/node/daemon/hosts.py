@@ -77,7 +77,6 @@ class HostConnections:
         self._send_to_sentinel = send_to_sentinel
         self._on_log = on_log
         self._restarts = restarts
-        """How often each resource has started again after a failure."""
         self._connections: dict[str, HostConnection] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._children: frozenset[str] = frozenset()

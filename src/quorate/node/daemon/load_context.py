@@ -29,7 +29,6 @@ PREVENT_QUORUM_ENV_VAR = "QUORATE_PREVENT_QUORUM"
 `quorate node run --prevent-quorum` sets it to 1."""
 
 CAN_RESTART_ENV_VAR = "QUORATE_CAN_RESTART"
-"""The environment variable that `quorate node run --can-restart` sets to 1."""
 
 
 def load_context(file_paths: FilePaths) -> NodeContext:

@@ -195,7 +195,6 @@ class Daemon:
         await connection.close()
 
     async def _start_member_and_run_light_witness(self) -> None:
-        """Start the etcd member unless the light witness forbids that, then run the light witness task."""
         if self.context.prevents_quorum:
             log.info("database member", detail="--prevent-quorum: the member waits until other nodes have a majority")
         elif not await self._light.forbids_start():

@@ -16,7 +16,6 @@ from quorate.model.resources.agents import ocf_instance_name
 from quorate.model.resources.workload import ResourceSpec
 
 PACEMAKER_ROLE_BY_STATE: Final = {"online": "Started", "stopping": "Started"}
-"""The role of a resource in Pacemaker, by its state. All other states: Stopped."""
 
 
 class ResourceInstance(LocalValue):

@@ -33,7 +33,6 @@ REQUEST_TIMEOUT_S: Final = 8.0
 """The timeout of a request. The resource host waits a little longer."""
 RETRY_INTERVAL_S: Final = 0.2
 MAX_REQUEST_THREADS: Final = 8
-"""The maximum number of threads for the requests of all programs."""
 
 
 class ProgramRequestHandler:
@@ -129,7 +128,6 @@ class ProgramRequestHandler:
 
 
 def _is_open_to_standbys(message: RequestToCluster) -> bool:
-    """Return True if a standby may send this request: it only reads, or changes its own node's attributes."""
     path = message.request.path
     return path.startswith((PACEMAKER_STATUS_PATH, NODE_ATTRIBUTES_URL_PREFIX)) or (
         message.request.method == "GET" and path.startswith(KEYS_URL_PATH)

@@ -50,9 +50,7 @@ class RunLoop:
         self._stepping = False
         self._restarts = False
         self._stepped_at = 0.0
-        """The time of the last step, in seconds since boot."""
         self._progress_at = 0.0
-        """When the daemon last reported progress to the sentinel, in seconds since boot."""
         self.lease_is_safe = asyncio.Event()
         """Set once this daemon has seen or renewed a lease that needs no renewal for a while. Never cleared."""
         self.ended = asyncio.Event()

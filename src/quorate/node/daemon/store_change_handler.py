@@ -30,7 +30,6 @@ _ABOUT_NODES: Final = (
     keys.SPEC_FAULT_DOMAINS,
     keys.USER,
 )
-"""The keys of records that can affect the addresses, timings or endpoints of nodes."""
 
 
 class StoreChangeHandler(LocalValue):

@@ -62,9 +62,7 @@ DIAGNOSTIC_FILES: Final = {
     "pressure.txt": "/proc/pressure/io",
 }
 JOURNAL_LOG_NAME: Final = "journal.log"
-"""The sentinel's log in the systemd journal. Machines without systemd do not have it."""
 MAX_JOURNAL_ENTRIES: Final = 5000
-"""The maximum number of journal entries in a log chunk."""
 MAX_RESOURCE_LOG_LINES: Final = 1000
 MAX_LINE_LENGTH: Final = 500
 """The limits of a resource's log, so that a node's response fits into 1 MiB."""
@@ -106,8 +104,6 @@ class SupportDataCollector:
 
 
 class _Reader(LocalValue):
-    """Reads logs and diagnostics with blocking I/O, so it runs in a thread or in the worker process."""
-
     _paths: FilePaths
     _holders: tuple[SecretHolder, ...]
     _secret_keys: SecretKeys
@@ -188,7 +184,6 @@ def mask_secrets(text: str, secrets: SecretMask) -> str:
 
 
 def _logged_lines(directory: Path, request: ResourceLogRequest) -> Iterator[LogLine]:
-    """Yield a resource's lines from the tails of the daemon's current and rotated log, newest first."""
     needle = f'"resource": "{request.resource}'.encode()  # an instance's ID has this prefix too
     for name in ("service.log", "service.log.1"):
         try:

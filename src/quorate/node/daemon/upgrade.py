@@ -32,9 +32,7 @@ if TYPE_CHECKING:
 DRY_RUN_TIMEOUT_S: Final = 60.0
 """The timeout for the new release to import its code and read this node's files."""
 SENTINEL_RESPONSE_TIMEOUT_S: Final = 5.0
-"""The timeout for the sentinel to save its state."""
 TAKEOVER_TIMEOUT_S: Final = 60.0
-"""The timeout for the new release's sentinel and daemon to take over from this daemon."""
 
 
 class UpgradeRefused(Exception):

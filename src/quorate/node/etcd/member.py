@@ -90,7 +90,6 @@ def etcd_binary(setting: str) -> Path:
 
 
 def _archive_number(directory: Path) -> int:
-    """Return the numeric suffix of an archived directory, or 0 if an administrator renamed it."""
     found = re.search(r"(\d+)$", directory.name)
     return int(found[1]) if found else 0
 
@@ -152,7 +151,6 @@ class LocalMember:
         self._is_abandoned = context.saved_cluster.abandoned
         self._missed = 0
         self._stop_sent = False
-        """True once the sentinel has been told not to restart the removed member."""
         self._marked_member = 0
         """The ID of the learner whose vote this daemon has recorded as pending, or 0."""
 
@@ -255,14 +253,12 @@ class LocalMember:
         )
 
     def _inputs(self) -> object:
-        """Return the state whose change triggers a new query of etcd's member list."""
         view = self._view
         return (
             view.position if self._has_voter_slot() else (view.authority.voters, view.node_intent(self._identity.node))
         )
 
     async def _advance(self, known: Versioned[NodeSpec]) -> str:
-        """Perform the next step of adding and promoting the etcd member. Return what blocks it, or ""."""
         spec = known.record
         members = await self._etcd_client.members(timeout_s=self._etcd_client.short_timeout_s)
         url = f"https://{self._peer(spec)}"

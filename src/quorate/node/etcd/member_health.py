@@ -46,12 +46,9 @@ CHECK_INTERVAL_S: Final = 1.0
 IDLE_POLL_INTERVAL_S: Final = 5.0
 """Seconds between status requests to a healthy member while the store is idle and all nodes are reachable."""
 FSYNC_METRICS_INTERVAL_S: Final = 30.0
-"""Seconds between two measurements of the member's disk."""
 DATA_COMPARISON_INTERVAL_S: Final = 900.0
 DATA_COMPARISON_RETRY_S: Final = 10.0
-"""Seconds until the members' data is compared again, after a comparison was impossible or found a difference."""
 START_TIME_TOLERANCE_S: Final = 2.0
-"""A member process at most this many seconds older than the daemon counts as started together with it."""
 LOG_TAIL_BYTES: Final = 64 << 10
 
 
@@ -302,7 +299,6 @@ def read_election_timeout_ms(pid: int) -> int:
 
 
 def _age_s(pid: int, now: float) -> float:
-    """Return a process's age in seconds by the boot-time clock, or 0 if it has exited."""
     try:
         return now - start_time_ticks(pid) / os.sysconf("SC_CLK_TCK")
     except OSError:

@@ -31,7 +31,6 @@ from quorate.wire.sentinel_channel import RestartProcess
 
 CHECK_INTERVAL_S: Final = 1.0
 BINARY_CHECK_INTERVAL_S: Final = 5.0
-"""Seconds between checks of the etcd binary."""
 IDLE_POLL_INTERVAL_S: Final = 60.0
 """Seconds between version requests to the members while all nodes run the version they have installed."""
 
@@ -45,9 +44,7 @@ class MemberVersionTask:
         """The path, inode and ctime of the binary whose version is known."""
         self._check_binary_at_s = self._query_at_s = 0.0
         self._queried_pid = 0
-        """The PID of the member that last responded."""
         self._restarted_pid = 0
-        """The PID of the member whose restart this task has requested."""
         self._saved = load_versions(context.file_paths.etcd_versions)
 
     @property
@@ -82,7 +79,6 @@ class MemberVersionTask:
         await self._save()
 
     def _is_unsettled(self) -> bool:
-        """Return True if an etcd member's version or the data format version is unknown or about to change."""
         known, installed = etcd_versions(self._view), self._report.installed
         return {*known.members.values()} != {installed} or parse_etcd_version(known.data) != parse_etcd_version(
             installed

@@ -23,7 +23,6 @@ from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import etcd_environment
 
 ACCEPTED_RELEASES: Final = "3.4.21 or later of 3.4, 3.5.6 or later of 3.5, or 3.6"
-"""The releases that `check_version` accepts, as text for error messages."""
 
 VERSION_TIMEOUT_S: Final = 30.0
 """The timeout of `etcd --version`. It normally takes about 15 ms, but much longer while a machine boots."""

@@ -18,11 +18,8 @@ from quorate.node.config.identity import write_file_atomically
 from quorate.node.keys.node_certificate import issue_node_certificate
 
 ROTATION_STATUS_FILE: Final = "key_progress.json"
-"""The file with the number of this node's last key rotation, and the last step that it completed."""
 PENDING_KEYS_FILE: Final = "coming.json"
-"""The file with new keys that this node already accepts from others, but does not use yet."""
 INITIAL_ROTATION_STATUS: Final = KeyRotationProgress(number=1, step="done")
-"""The progress recorded for the cluster's initial keys."""
 
 
 def generate_keys(cluster_id: str, number: int) -> SharedKeys:

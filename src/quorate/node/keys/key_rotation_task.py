@@ -48,21 +48,16 @@ from quorate.schema.cluster import KeysResponse
 
 CHECK_INTERVAL_S: Final = 0.3
 STORE_UNRESPONSIVE_AFTER_S: Final = 3.0
-"""After the store has not responded for this long, the node requests newer keys from other nodes."""
 MAX_QUERIED_NODES: Final = 5
-"""The maximum number of nodes from which keys are requested concurrently."""
 KEY_FETCH_INTERVAL_S: Final = 2.0
-"""Seconds between requests for newer keys."""
 CHECKS_PER_FALLBACK_FETCH: Final = 10
 """A node that receives heartbeats from most peers requests keys only once in this many checks, to save handshakes.
 
 Its keys are most likely the newest. But a majority of the voters can be a minority of the nodes."""
 DOWN_NODE_POLL_INTERVAL_S: Final = 5.0
-"""Seconds between requests for newer keys to the nodes that are down."""
 RESPONSE_TTL_S: Final = 6.0
 """How long a node's response stays valid. Its keys change during a replacement."""
 STARTUP_FETCH_TIMEOUT_S: Final = 1.5
-"""How long a starting node waits for the other nodes' responses before it takes part."""
 
 
 class KeyRotationTask:
@@ -97,9 +92,7 @@ class KeyRotationTask:
         """The revision of the replacement up to which this node has checked that it missed no step."""
         self._silent_checks = 0
         self._next = 0
-        """The index of the next node from which to request keys."""
         self._eviction_reports: dict[int, EvictedNode] = {}
-        """The records of this node's eviction, by the node that reported them."""
 
     async def run(self) -> None:
         """Periodically perform this node's next key rotation step, or fetch newer keys. Runs until cancelled."""
@@ -225,7 +218,6 @@ class KeyRotationTask:
         self._verified_revision = known.revision
 
     async def _keys_after_step(self, held: NodeKeys, change: KeyRotation) -> NodeKeys | None:
-        """Return this node's keys after the next rotation step, or None if the new keys cannot be fetched."""
         if change.step == "accept":
             new = await self._fetch_or_generate_keys(held, change)
             return key_files.accept_new_keys(held, new) if new is not None else None

@@ -47,15 +47,12 @@ VOTE_REMOVAL_TIMEOUT_S: Final = 10.0
 CHECK_INTERVAL_S: Final = 1.0
 FAST_POLL_INTERVAL_S: Final = 0.2
 STARTUP_GRACE_PERIOD_S: Final = 3.0
-"""The grace period after startup in which nodes that start together find each other."""
 IDLE_NODE_CLAIM_DELAY_S: Final = 1.5
-"""How much longer a node without groups waits before it tries to continue alone."""
 LEADERLESS_TIMEOUT_S: Final = 15.0
 """Seconds without an etcd leader after which this node may continue alone, although it still hears the other node.
 
 In that case the other node's etcd member has failed, but not the node itself."""
 ELECTION_TIMEOUT_S: Final = 60.0
-"""If etcd has no leader after this many seconds, the temporary member is restarted."""
 
 RETRYABLE_ERRORS: Final = (
     EtcdError,
@@ -78,7 +75,6 @@ class LightWitnessTask:
         self._members = MemberPairManager(context)
         self._temporary_member = TemporaryMemberRunner(context)
         self._why = ""
-        """Why this node would not continue alone, or why the last step failed."""
         self._has_no_leader = False
         self.has_forbidden_start = False
         self._led_at = boot_time_s() + STARTUP_GRACE_PERIOD_S

@@ -97,7 +97,6 @@ class TemporaryMemberRunner:
         self._directory.mkdir(parents=True, mode=0o700)
 
     def _set_address(self, spec: NodeSpec, *, owned: bool) -> None:
-        """Add or remove the peer's fabric address on `lo`. Do nothing if it is a loopback address anyway."""
         managed = self._context.settings.manage_fabric and os.geteuid() == 0
         if not managed or ipaddress.ip_address(spec.fabric_address).is_loopback:
             return

@@ -46,7 +46,6 @@ STORAGE_HANDOVER_TIMEOUT_S: Final = 3.0
 Another node sees within a heartbeat that the storage is free, and starts its member in a fraction of a second.
 """
 LOG_POSITION_POLL_INTERVAL_S: Final = 1.0
-"""Seconds between two requests for the log position of the quorum resource's member."""
 RECONNECT_INTERVAL_S: Final = 0.05
 IDLE_POLL_INTERVAL_S: Final = 0.5
 """Seconds between checks of the configuration while there is no quorum resource."""
@@ -230,7 +229,6 @@ class QuorumResourceTask:
         self.connection.send_order(self._order(spec, own, mode))
 
     def _stop_storage_process(self) -> None:
-        """Stop the quorum storage process once it has released a storage that is no longer configured."""
         self.connection.retire()
         if self.storage_status.controls_storage:
             return

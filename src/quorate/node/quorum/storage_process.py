@@ -62,9 +62,7 @@ POSITION_SAVE_INTERVAL_S: Final = 5.0
 
 Rolled-back storage is detected even if the saved position is a few seconds old."""
 MEMBER_STOP_TIMEOUT_S: Final = 3.0
-"""Seconds between SIGTERM and SIGKILL for the member."""
 CODES_CLEARED_BY_CLAIM: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
-"""The problems that are resolved once another node of the cluster has claimed the storage."""
 
 
 class QuorumMember:
@@ -141,7 +139,6 @@ class QuorumStorageProcess:
         self._next_note_at = 0.0
         self._write_lock = asyncio.Lock()
         self._has_data: bool | None = None
-        """True if the storage had the member's data at the last check. None if that is unknown."""
         self._checked_member = ""
         self._check_data_at = 0.0
         self._comparison: asyncio.Task[bool] | None = None

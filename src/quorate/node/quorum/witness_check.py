@@ -23,7 +23,6 @@ from quorate.wire.quorum_channel import StorageProcessStatus
 
 CHECK_INTERVAL_S: Final = 1.0
 MAX_MISSED_RESPONSES: Final = 2
-"""The number of consecutive missed responses after which the witness host counts as unreachable."""
 
 
 class WitnessHostMonitor:
@@ -38,7 +37,6 @@ class WitnessHostMonitor:
         self._next_check_at = 0.0
         self._missed = 0
         self._member = ""
-        """The etcd member that `storage_status` describes."""
 
     async def aclose(self) -> None:
         """Close the connection to the witness host."""

@@ -22,7 +22,6 @@ from quorate.wire.sentinel_channel import CarryOutDrill
 
 NFT_TABLE_NAME: Final = "quorate_drill"
 MAX_ISOLATION_MS: Final = 120_000
-"""The longest isolation, in milliseconds."""
 
 
 class DrillRunner:

@@ -41,11 +41,9 @@ from quorate.wire.handles import (
 from quorate.wire.lease_page import LeaseWriter, address_lifetime_s
 
 FREEZE_LOG_PREFIX: Final = "the lease expired; frozen groups"
-"""The prefix of the log line about a suspension."""
 CHECK_INTERVAL_S: Final = 0.01
 """Seconds between checks that everything is frozen or dead."""
 ESCAPED_PROCESS_SCAN_INTERVAL_S: Final = 1.0
-"""Seconds between scans for processes that have left the frozen cgroup."""
 ADDRESS_GUARD_THRESHOLD: Final = 50
 """Up to this many addresses, removing them is faster than having the address guard block them."""
 
@@ -73,7 +71,6 @@ class Freezer:
         self._resources_of: dict[str, tuple[str, ...]] = {}
         self._frozen_at: float | None = None
         self._frozen_groups: dict[str, tuple[str, ...]] = {}
-        """The resources of each group that stays frozen."""
         self._terminating: dict[Handle, int] = {}
         """The handles being terminated, each with a descriptor that becomes readable when it is time to retry."""
         self._removed: set[AddressHandle] = set()

@@ -198,11 +198,8 @@ def sort_for_termination(held: Iterable[Handle]) -> list[Handle]:
 
 
 CGROUP_REMOVAL_POLL_INTERVAL_S: Final = 0.005
-"""Seconds between attempts to remove a cgroup whose processes were killed."""
 UNIT_STOP_POLL_INTERVAL_S: Final = 0.1
-"""Seconds between checks of a unit that is already being stopped."""
 AGENT_STOP_POLL_INTERVAL_S: Final = 0.05
-"""Seconds between checks whether an OCF agent has stopped."""
 NO_SUCH_PROCESS_ERRNOS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
 """The errors of pidfd_open for a PID that is unused or now belongs to a thread. For a thread, kernels differ."""
 

@@ -59,7 +59,6 @@ class HandlesServer:
         self._connections: dict[socket.socket, messages.HandleMessageDecoder] = {}
         self._pending_descriptors: dict[str, set[int]] = {}
         self._terminating: set[Handle] = set()
-        """The handles that a dead resource host left behind and that are being terminated."""
 
     def listen(self, path: Path, previous: Iterable[int] = ()) -> None:
         """Accept resource hosts on the Unix socket at `path`. `previous` are the connections from before a re-exec."""

@@ -13,11 +13,9 @@ from __future__ import annotations
 from typing import Final
 
 DAEMON_START_TIMEOUT_S: Final = 20.0
-"""A daemon that shows no progress this long after its start hangs. A healthy one starts in a second."""
 MAX_CPU_WAIT_S: Final = 5.0
 """The maximum run-queue wait that extends the hang timeout. Beyond it, the daemon itself may be hogging the CPUs."""
 CPU_WAIT_CHECK_FRACTION: Final = 0.4
-"""The fraction of the hang timeout without progress after which the daemon's run-queue wait is measured."""
 
 
 class HangDetector:

@@ -66,9 +66,7 @@ class HeartbeatSocket:
 class _BoundSocket:
     socket: socket.socket
     device: str
-    """The interface to which the socket is bound. Empty if it is bound to none."""
     size: int
-    """Size of a large datagram, in bytes."""
     address: str
     """The address that the socket uses: the recorded address of this node, or the address that this machine has
     instead."""
@@ -94,7 +92,6 @@ class HeartbeatSockets:
         self._peers: dict[int, dict[str, str]] = {}
         """The address of each other node, for each network of this node from which the other node can be reached."""
         self._networks: dict[str, str] = {}
-        """The network of each recorded address of this node."""
         self._node = node
         self._keys: tuple[bytes, ...] = ()
         self.use_keys(keys)
@@ -102,7 +99,6 @@ class HeartbeatSockets:
         self._selector = selector
         self._receive = receive
         self._bound: dict[str, _BoundSocket] = {}
-        """The socket for each recorded address of this node."""
         self._refused: dict[str, str] = {}
         """The addresses of this node that no socket can use, each with the reason."""
         self._unrecorded_senders: dict[tuple[int, str], tuple[int, str]] = {}
@@ -243,7 +239,6 @@ class HeartbeatSockets:
                 self._receive(network, frame)
 
     def _authenticate(self, datagram: bytes) -> frames.Frame | None:
-        """Authenticate and decode a datagram, or return None. Several keys are valid during a key rotation."""
         for key in self._keys:
             with contextlib.suppress(frames.BadDatagram):
                 return frames.decode_frame(datagram, key)

@@ -129,7 +129,6 @@ class SentinelLoop:
         """
         self._schedule = HeartbeatSchedule(self.paces, now)
         self._newest: dict[int, Heartbeat] = {}
-        """Each peer's newest heartbeat that proved it alive."""
         self._acknowledged_at: dict[int, float] = {}
         """For each peer, when this node sent the newest heartbeat that the peer has acknowledged."""
         self._ticked_at = now
@@ -137,7 +136,6 @@ class SentinelLoop:
         """The end time and duration of this process's last long stall."""
         self._silent: frozenset[Peer] = frozenset()
         self._reported_at = 0.0
-        """When the last report was sent to the daemon."""
         self._daemon_progress_at = now
         self._heard: dict[tuple[int, str], ReceivedFrame] = {}
         """For each node and network, the last datagram that proved the node alive."""
@@ -392,13 +390,11 @@ class SentinelLoop:
         return min(due)
 
     def _renewal_due_at(self) -> float:
-        """Return when the daemon must renew the lease through the store, unless an acknowledgement arrives first."""
         coordinator = self.lease.order.coordinator
         pace = self._slowest if coordinator == self.node else self.paces.of(coordinator)
         return self.lease.lease_until - self.timings.with_lease(self.lease.times).renew_margin_with(pace.heartbeat_s)
 
     def _report_due_at(self) -> float:
-        """Return when to report to the daemon: when its lease renewal is due, then once per heartbeat interval."""
         due_at = self._renewal_due_at()
         return due_at if self._reported_at < due_at else self._reported_at + self._quickest_s
 
@@ -503,7 +499,6 @@ class SentinelLoop:
 def _summarize_peers(
     links: PeerMonitor, lease: Lease, exchange: HeartbeatExchange, paces: PeerTimings, now: float
 ) -> tuple[Heard, ...]:
-    """Return the status of each peer, derived from its latest heartbeat and acknowledgement."""
     heard = links.heard(now)
     return tuple(
         Heard(

@@ -31,7 +31,6 @@ NODE_CPU_WEIGHT: Final = 1000
 RESOURCES_CPU_WEIGHT: Final = 100
 """The `cpu.weight` of the cgroup for resources. 100 is the kernel's default."""
 _LIMITING: Final = ("memory", "pids")
-"""The cgroup controllers that limit a single program's memory and number of processes."""
 
 
 class CgroupsUnavailable(Exception):

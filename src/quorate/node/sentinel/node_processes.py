@@ -42,7 +42,6 @@ from quorate.wire.host_names import PREVIOUS_RELEASE_HOST_PREFIX
 
 DAEMON_ARGV: Final = python_module_argv("quorate.node.daemon.main")
 PREVIOUS_DAEMON_NAME: Final = "former-service"
-"""The process name of the previous release's daemon, which works until this release's daemon has started."""
 CONSOLE_PROCESS_NAME: Final = "console"
 HANG_LOG_PREFIX: Final = "the daemon has not responded"
 """The prefix of the log line about a hung daemon. The lab counts these lines."""

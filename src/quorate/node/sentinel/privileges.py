@@ -48,7 +48,6 @@ class PrivilegeDropper:
         self._hidden = file_paths.hosts
         self._console = file_paths.console
         self._data = {"etcd": file_paths.store, "temporary-member": file_paths.run / "temporary-member"}
-        """The directory to which each etcd process writes, by process name."""
 
     def __call__(self, child: ChildProcess) -> None:
         """Drop the privileges of this process, which is about to exec `child`."""

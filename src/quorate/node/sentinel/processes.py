@@ -41,7 +41,6 @@ HOST_PROCESS_PREFIX: Final = "host-"
 MIN_BACKOFF_S: Final = 0.05
 MAX_BACKOFF_S: Final = 5.0
 BACKOFF_RESET_AFTER_S: Final = 10.0
-"""Seconds after which a running child counts as recovered, which resets its backoff."""
 
 BLOCKED_START_POLL_INTERVAL_S: Final = 0.02
 START_RETRY_INTERVAL_S: Final = 0.5
@@ -281,7 +280,6 @@ class ChildProcessTable:
         return etcd_environment() if name in {"etcd", "temporary-member"} else quorate_environment()
 
     def _run_program(self, child: ChildProcess, output_path: Path, parent: int) -> None:
-        """Set up the forked child and exec its program. Never returns."""
         try:
             os.setsid()
             die_with_parent(parent)

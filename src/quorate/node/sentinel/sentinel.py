@@ -70,9 +70,7 @@ CHECK_INTERVAL_S: Final = 0.04
 IDLE_CHECK_INTERVAL_S: Final = 0.5
 """Seconds between two checks while no path is about to be lost, or has just returned."""
 STALL_THRESHOLD_S: Final = 0.3
-"""A step that is this many seconds late means that the sentinel, and perhaps the whole machine, has stalled."""
 BIND_RETRY_INTERVAL_S: Final = 2.0
-"""Seconds between two checks for addresses of this node that appear late, and for routes that the kernel removed."""
 BIND_CHECK_INTERVAL_S: Final = 10.0
 """Seconds between checks for addresses while every address has its socket and every path works.
 
@@ -356,7 +354,6 @@ class Sentinel:
                     pass  # the coordinator role is already released; `HangDetector` decides about a kill
 
     def _replace_programs(self) -> None:
-        """Replace the daemon or re-execute the sentinel, if that is due. Called right after a lease renewal."""
         if self._previous is not None:
             self._previous = None
             self._processes.replace_daemon(boot_time_s())
@@ -471,7 +468,6 @@ class Sentinel:
             self.loop.limit_suspension(None)
 
     def _use_freezer(self, effect: FreezeGroups | KillFrozenGroups | ThawGroups | None) -> None:
-        """Freeze, thaw or check the groups. If that fails, terminate all of this node's resources."""
         if self._freezer is None or self.loop.lease.revoked:
             return
         try:

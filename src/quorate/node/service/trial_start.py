@@ -18,7 +18,6 @@ from quorate.node.daemon.load_context import load_context
 from quorate.node.etcd.release_check import check_etcd_of_node
 
 ENTRY_POINT_MODULES: Final = ("quorate.node.daemon.main", "quorate.resource_host.runner", "quorate.web.server")
-"""The modules of the programs that the sentinel will start."""
 
 
 def main() -> int:

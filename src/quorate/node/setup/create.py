@@ -42,7 +42,6 @@ from quorate.node.setup.install import NodeInstallation, address_problems, insta
 from quorate.node.setup.progress import ProgressCallback, ProgressReporter
 
 FIRST_USER_NAME: Final = "administrator"
-"""The user name of the administrator who creates the cluster."""
 
 DEFAULT_FABRIC_IP_RANGE: Final = ipaddress.IPv4Network("100.64.0.0/10")
 """The default range for the IP addresses of the nodes' etcd members: RFC 6598 space, which LANs do not use."""

@@ -32,11 +32,9 @@ PORT_SETTING_KEYS: Final = {
     "peer": "peer_port",
     "console": "console_port",
 }
-"""The names of ports that the option `--port` accepts, each with its key in node.toml."""
 
 
 FILES_INSTALLED_FIRST: Final = ("pki", "replica.json")
-"""The staged files and directories that are moved into the state directory before the node's identity file."""
 
 MOVE_STARTED_MARKER_FILE: Final = "moving"
 """A marker file in the staging directory: the state directory may contain files of an interrupted install."""
@@ -210,7 +208,6 @@ def _stage(staging: Path, installation: NodeInstallation) -> None:
 
 @contextlib.contextmanager
 def _settings_written(file_paths: FilePaths, ports: Mapping[str, int]) -> Iterator[None]:
-    """Create node.toml if it is missing, and remove it again if the `with` block raises."""
     if file_paths.settings.exists():
         yield
         return

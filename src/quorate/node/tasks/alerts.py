@@ -43,14 +43,11 @@ IDLE_POLL_INTERVAL_S: Final = 30.0
 MAX_DUTY_CYCLE: Final = 0.02
 """The maximum fraction of time spent scanning for problems. No pause is longer than `IDLE_POLL_INTERVAL_S`."""
 CACHE_UPDATE_DELAY_S: Final = 0.3
-"""Seconds until the cache has a newly written alert."""
 
 _Message = tuple[Alert, AlertReceiver, NotificationPhase]
 
 
 class _DeliveryResult(LocalValue):
-    """`problem` is the reason why the delivery failed, or empty on success."""
-
     alert: str
     receiver: str
     phase: NotificationPhase
@@ -79,9 +76,7 @@ class AlertTask:
         self._seen_revision = 0
         self._next_check_s = self._quiet_until_s = 0.0
         self._busy = set[str]()
-        """The names of the alert receivers with a delivery in progress."""
         self._results = list[_DeliveryResult]()
-        """The delivery results that are not written to the store yet."""
         self._recorded_revision = 0
         """The store revision of the last recorded delivery. Until the cache reaches it, sent messages still seem
         due."""

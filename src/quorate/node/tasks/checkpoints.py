@@ -43,7 +43,6 @@ CHECK_INTERVAL_S: Final = 1.0
 DISK_TIMEOUT_S: Final = 10.0
 FINAL_SAVE_TIMEOUT_S: Final = 3.0
 RESTORE_READ_TIMEOUT_S: Final = 15.0
-"""How long this node retries reading a checkpoint from the store before a restore."""
 RETRY_INTERVAL_S: Final = 0.2
 CHECKPOINT_UPLOAD_BYTES_PER_S: Final = 100_000
 """The average upload rate limit per checkpoint, so that a large, often changing one does not fill etcd's history."""
@@ -92,7 +91,6 @@ class CheckpointTask:
         self._now = now
         self._watched: dict[tuple[str, str], _WatchedTree] = {}
         self._waiting_commands: dict[str, BringOnline] = {}
-        """The newest pending start command of each resource whose files are being restored."""
 
     async def run(self) -> None:
         """Save the changed checkpoint files of online resources every `CHECK_INTERVAL_S`."""

@@ -19,7 +19,6 @@ from quorate.node.tasks.reports import StoreChangeWaiter
 from quorate.ports.store import StoreError
 
 CLEANUP_INTERVAL_S: Final = 60.0
-"""The maximum pause before this node retries deleting its results of deleted checks."""
 
 
 class NodeCheckTask:
@@ -77,7 +76,6 @@ class NodeCheckTask:
             del self._evaluators[evaluator]
 
     async def _write(self, name: str, spec: Versioned[CheckSpec] | None, result: CheckReport | None) -> None:
-        """Write a check's result, or delete it if None. A failed write is repeated after the check's next run."""
         node, own = self._context.node, name.casefold()
         member, key = self._context.view.authority.members.get(node), keys.check_status_key(node, own)
         if member is None:

@@ -30,7 +30,6 @@ HISTORY_RETENTION_S: Final = 600.0
 DEFRAG_THRESHOLD_BYTES: Final = 64 * 1024**2
 DEFRAG_ROTATION_SLOTS: Final = 64
 NOSPACE_CLEAR_QUOTA_FRACTION: Final = 0.9
-"""The NOSPACE alarm is cleared if each member's file is smaller than this fraction of the quota."""
 
 
 class RevisionHistory:

@@ -28,9 +28,7 @@ USAGE_WARNING_CLEAR_PERCENT: Final = 88
 """The threshold below which a warning clears. The hysteresis keeps a disk at the limit from flapping."""
 SUFFICIENT_FREE_BYTES: Final = 5 << 30
 SUFFICIENT_FREE_INODES: Final = 100_000
-"""A file system with this many free inodes causes no inode warning, whatever percentage is used."""
 SUFFICIENT_FREE_DATA_BYTES: Final = 50 << 30
-"""A file system with resource data causes no space warning while this many bytes are free."""
 DISK_TIMEOUT_S: Final = 2.0
 
 

@@ -40,7 +40,6 @@ CHECK_INTERVAL_S: Final = 0.5
 SCHEDULE_CHECK_INTERVAL_S: Final = 60.0
 MAX_DRILL_RECORDS: Final = 100
 ISOLATION_MARGIN_S: Final = 5.0
-"""How much longer a node is isolated than the cluster needs to declare it down, in seconds."""
 
 
 class DrillTask:
@@ -115,7 +114,6 @@ class DrillTask:
             log.info("drill", detail=f"drill {drill.id} has ended: {ending.state} {ending.why}".strip())
 
     async def _write(self, known: Versioned[Drill] | None, drill: Drill, intent: NodeIntent | None = None) -> bool:
-        """Write a drill's record, and optionally its node's desired state. Return False on a write conflict."""
         coordinator = self._view.authority.coordinator
         if coordinator is None:
             return False

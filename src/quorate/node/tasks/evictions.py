@@ -19,7 +19,6 @@ from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 0.3
 ORPHAN_MEMBER_CHECK_COUNT: Final = 40
-"""How many times the coordinator rechecks for an etcd member that an evicted node added at the last moment."""
 
 
 class EvictionTask:

@@ -44,13 +44,11 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
 FENCE_RETRY_INTERVAL_S: Final = 30.0
-"""Seconds between attempts to fence a node that is declared down, while groups wait for it to be powered off."""
 SELF_FENCE_GRACE_S: Final = 25.0
 """How long a node that still sends heartbeats may take to stop its resources before it is fenced.
 
 Most OCF agents declare a `stop` timeout of 20 s. Groups that fail over on lease expiry alone do not wait for this."""
 MAX_WRITE_ATTEMPTS: Final = 5
-"""How many times the daemon tries to write a fence device's result to the store."""
 
 
 class FencingTask:
@@ -69,7 +67,6 @@ class FencingTask:
         """For each node to be fenced, when this node first noticed that, in seconds since boot."""
         self._started: set[FenceTarget] = set()
         self._unrecorded: list[tuple[int, FenceAttempt]] = []
-        """Successful calls of fence agents that are not yet recorded in the fenced node's history."""
 
     async def run(self) -> None:
         """Start fencing the nodes that are due, after each iteration of the daemon's main loop.
@@ -87,7 +84,6 @@ class FencingTask:
                 await self._context.stepped()
 
     def _due(self) -> tuple[FenceTarget, ...]:
-        """Return the nodes to fence now: those whose grace period for showing that they are alive has passed."""
         now, found = self._now(), fence_targets(self._view, self._context.node, leads=self._context.leads())
         self._target_since = {target: self._target_since.get(target, now) for target in found}
         return tuple(

@@ -38,13 +38,11 @@ RETRY_INTERVAL_S: Final = 0.05
 WRITE_RATE_LIMIT_BYTES_PER_S: Final = 100_000
 """The average write rate limit of a group. Each write is charged the total size of the group's keys."""
 MIN_WRITE_COST_BYTES: Final = 5_000
-"""The minimum number of bytes that a write counts against the rate limit."""
 RATE_LIMIT_BURST_S: Final = 10.0
 """The burst allowance: after a pause, a group can write this many seconds' worth of bytes at once."""
 
 _Writer = Literal["program", "type", "agent"]
 _HTTP_STATUSES: Final = {"group_key_changed": 412, "group_key_too_large": 413, "group_keys_full": 507}
-"""The HTTP status for a refused write, by the code of the problem. For all other problems: 400."""
 
 
 def membership_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ...] | None:

@@ -65,7 +65,6 @@ class LocalAlertTask:
         self._state = self._in_run = self._on_disk = LocalAlertState()
         self._run, self._disk = (DiskExecutor(str(one), DISK_TIMEOUT_S) for one in (self._paths.run, self._paths.state))
         self._snapshot_receivers: list[AlertReceiver] | None = None
-        """The receivers in this node's store snapshot; None until they are needed."""
         self._keys, self._keys_read_for = b"", list[AlertReceiver]()
         self._sending = dict[str, asyncio.Task[None]]()
 

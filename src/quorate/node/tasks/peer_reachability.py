@@ -23,7 +23,6 @@ MAX_CHECKS_PER_ETCD_PROBE: Final = 30
 """The maximum number of check rounds between probes of responsive etcd members. Larger clusters probe less often."""
 MAX_MISSED_ETCD_PROBES: Final = 3
 STATUS_REPORT_DELAY_S: Final = 1.0
-"""The maximum seconds that a node needs to report to the store whose heartbeats it receives."""
 
 
 def _unreachable_problem(view: ClusterView, node: int) -> Problem:

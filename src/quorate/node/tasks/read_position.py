@@ -50,7 +50,6 @@ class ReadPositionTask:
         self._view = context.view
         self._store = context.store
         self._previous = _load(path)
-        """The read position that the previous daemon saved."""
 
     async def run(self) -> None:
         """Write the last store revision that this node has read to disk whenever it advances. Never returns."""

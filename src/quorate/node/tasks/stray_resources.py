@@ -19,7 +19,6 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
 REPROBE_INTERVAL_S: Final = 30.0
-"""Seconds until a resource that was found active is probed again."""
 RETRY_INTERVAL_S: Final = 1.0
 
 
@@ -51,7 +50,6 @@ class StrayResourceProbeTask:
             await asyncio.sleep(RETRY_INTERVAL_S)  # hundreds of groups can move at once, and a takeover comes first
 
     async def _search(self) -> bool:
-        """Run the OCF probes that are due. Return False if one could not run and must be retried."""
         context, before, is_complete = self._context, dict(self.found), True
         noted = await in_thread(resources_with_start_marker, context.file_paths.start_markers)
 

@@ -74,7 +74,6 @@ class TypeReportTask:
                 log.warning("resource types", detail=f"the report about resource types waits: {problem}")
 
     def _inspect_types(self, used: list[str], removed: Collection[str]) -> ResourceTypesStatus:
-        """Load the resource types named in `used`, and report their versions and errors. This can take seconds."""
         types, unusable, versions = self._types(), dict[str, str](), dict[str, str]()
         for name in removed:
             types.why_unusable(name)  # the catalogue forgets its manifest

@@ -44,7 +44,6 @@ class UnitControlTask:
         """False if systemd is not running, or if this node shares its machine with other nodes, as in a test lab."""
         self._must_reload = False
         self._stopping = set[str]()
-        """The units whose stop has not finished at the last check."""
 
     async def run(self) -> None:
         """Keep the systemd drop-ins and this node's status record about units up to date. Never returns."""
@@ -94,7 +93,6 @@ class UnitControlTask:
         return replace(reported, units=states, unusable=unusable, needs_stop=needs_stop)
 
     async def _stop(self, unit: str, form: UnitAnalysis) -> bool:
-        """Stop a unit that runs outside of the cluster. Return False if the stop has not finished yet."""
         is_first_attempt = unit not in self._stopping
         if is_first_attempt:
             log.info("unit control", detail=f"{unit} runs outside of the cluster; it is stopped here")

@@ -219,7 +219,6 @@ class UnmanagedServerTask:
         return found
 
     def _is_joining(self, now_s: float) -> bool:
-        """Return True until the node has read the cluster database and had a lease, at most for `JOIN_TIMEOUT_S`."""
         report = self._context.report
         if self._context.view.cluster is not None and report is not None and report.now < report.lease_until:
             self._joins_until_s = now_s

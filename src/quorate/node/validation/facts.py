@@ -32,10 +32,8 @@ from quorate.runtime.threads import in_thread
 from quorate.schema.validation import MachineAddress, MachineInventory
 
 OPTIONAL_PROGRAMS: Final = ("podman", "virsh", "vgs", "ganesha.nfsd", "smbd", "nsupdate", "mount.nfs", "mount.cifs")
-"""Programs that only some resource types need."""
 PROGRAM_SEARCH_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 DNS_TIMEOUT_S: Final = 3.0
-"""The timeout for resolving a host name. A DNS server may not respond."""
 DUPLICATE_IP_PROBE_TIMEOUT_MS: Final = 500
 _CLOCK_ERROR: Final = 5
 """TIME_ERROR: what ntp_adjtime(3) returns if the clock is not synchronized."""
@@ -119,7 +117,6 @@ def _machine_id() -> str:
 
 
 def _is_clock_synchronized() -> bool:
-    """Return True if the kernel says that NTP keeps the clock synchronized (man 2 adjtimex)."""
     request = ctypes.create_string_buffer(_TIMEX_BYTES)  # only zeros: change nothing
     return int(ctypes.CDLL(None).ntp_adjtime(request)) != _CLOCK_ERROR
 

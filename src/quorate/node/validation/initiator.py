@@ -89,7 +89,6 @@ async def measure_machines(
 
 
 async def _gather_responses(requests: Mapping[str, Awaitable[T]], unreachable: dict[str, str]) -> dict[str, T]:
-    """Await all requests and return the responses. Add the machines that do not respond to `unreachable`."""
     responses = await asyncio.gather(*requests.values(), return_exceptions=True)
     found: dict[str, T] = {}
     for name, response in zip(requests, responses, strict=True):

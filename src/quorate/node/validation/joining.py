@@ -20,7 +20,6 @@ from quorate.schema.probes import JoinValidationRequest, JoinValidationResponse,
 from quorate.schema.validation import MachineInventory, ValidationReport
 
 HEARTBEAT_NETWORK_ROLES: Final = ("cluster", "both")
-"""The roles of networks on which nodes send heartbeats."""
 
 
 class RunningCluster(LocalValue, dict=True):

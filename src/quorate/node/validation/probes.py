@@ -28,19 +28,15 @@ from quorate.schema.probes import MachineProbeResults, NetworkProbeResult, Probe
 SMALL_PACKET_COUNT: Final = 50
 LARGE_PACKET_COUNT: Final = 5
 PACKET_INTERVAL_S: Final = 0.01
-"""The time between two packets to the same machine, in seconds."""
 REPLY_TIMEOUT_S: Final = 1.0
-"""How long to wait for replies after the last packet."""
 CONNECT_TIMEOUT_S: Final = 2.0
 MAX_PACKET_BYTES: Final = 9000
-"""The maximum packet size that is tested."""
 _IP_MTU_DISCOVER: Final = 10
 _IPV6_MTU_DISCOVER: Final = 23
 _NEVER_FRAGMENT: Final = 3
 """IP_PMTUDISC_PROBE: send packets up to the interface's MTU, and forbid fragmentation (man 7 ip)."""
 _HEAD: Final = struct.Struct(">16sBHH")
 _HEADERS_BYTES: Final = {socket.AF_INET: 28, socket.AF_INET6: 48}
-"""The size of the headers of IP and UDP together."""
 
 
 class ProbeListener:
@@ -214,5 +210,4 @@ async def _is_blocked(own: str, address: str, port: int) -> bool:
 
 
 def _networks(plan: ProbePlan) -> list[str]:
-    """Return the names of all networks, in the order of their numbers in packets."""
     return sorted({network for machine in plan.machines for network in machine.addresses})

@@ -27,7 +27,6 @@ from quorate.node.validation.session import ValidationSession
 from quorate.wire.join_token import SECRET_BYTES, JoinToken, encode_token
 
 HELLO_TIMEOUT_S: Final = 5.0
-"""How long a connected machine has to send the secret."""
 CONNECT_TIMEOUT_S: Final = 5.0
 
 
@@ -77,7 +76,6 @@ async def wait_for_machines(
 
 
 def _create_server_certificate() -> tuple[bytes, ssl.SSLContext]:
-    """Return a new certificate in DER format, and a server TLS context that presents it."""
     issued = pki.create_ca("quorate validate")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3

@@ -31,9 +31,7 @@ IDLE_TIMEOUT_S: Final = 60.0
 FSYNC_TEST_WRITE_COUNT: Final = 100
 FSYNC_TEST_BLOCK_BYTES: Final = 4096
 STORAGE_TIMEOUT_S: Final = 5.0
-"""The timeout for a shared directory or disk."""
 MAX_FSYNC_TEST_DURATION_S: Final = 2.0
-"""The maximum duration of the latency test: no write starts after it."""
 
 
 async def examine_machine(file_paths: FilePaths, storage: Iterable[str] = ()) -> MachineInventory:
@@ -111,7 +109,6 @@ async def run_responder(
 
 
 async def _next_line(lines: asyncio.StreamReader) -> bytes:
-    """Return the next message, or empty bytes if the initiator has gone."""
     try:
         async with asyncio.timeout(IDLE_TIMEOUT_S):
             return await lines.readline()
@@ -120,7 +117,6 @@ async def _next_line(lines: asyncio.StreamReader) -> bytes:
 
 
 def _port_conflicts(settings: Settings, addresses: Iterable[str]) -> tuple[Problem, ...]:
-    """Return a problem for each TCP port of a node that another program uses at one of these addresses."""
     ports = (settings.api_port, settings.client_port, settings.peer_port, settings.console_port)
     used = {port: program for port in ports for address in addresses if (program := listening_program(address, port))}
     return tuple(error("validation_port_in_use", port=port, program=program) for port, program in used.items())

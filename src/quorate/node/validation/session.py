@@ -14,7 +14,6 @@ from quorate.runtime.process_setup import full_environment
 
 V = TypeVar("V", bound=Value)
 MAX_STDERR_CHARACTERS: Final = 300
-"""How many trailing characters of a command's stderr are shown."""
 RESPONSE_TIMEOUT_S: Final = 20.0
 """The timeout for one response of a machine."""
 

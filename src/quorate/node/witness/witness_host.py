@@ -78,12 +78,10 @@ CHECK_INTERVAL_S: Final = 1.0
 
 Also the pause before a member that has exited is restarted."""
 ADDRESS_REFRESH_INTERVAL_S: Final = 10.0
-"""Seconds between refreshes of the nodes' addresses."""
 ETCD_STOP_TIMEOUT_S: Final = 5.0
 """Seconds between SIGTERM and SIGKILL for a member."""
 LOCK_TIMEOUT_S: Final = 2.0
 ROLLBACK_QUERY_INTERVAL_S: Final = 0.2
-"""Seconds between queries to the nodes whether the etcd member's disk was rolled back."""
 
 
 class WitnessMemberRunner:
@@ -280,7 +278,6 @@ class WitnessMemberRunner:
 
     @contextlib.asynccontextmanager
     async def _status_server(self, reported_state: str, member_ids: Iterable[int] = ()) -> AsyncIterator[None]:
-        """Run a status server at the member's address, which tells the nodes why no member runs."""
         body = encode(WitnessStatus(witness=reported_state, members=tuple(f"{member:x}" for member in member_ids)))
         head = f"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n"
         response = head.encode() + b"Connection: close\r\n\r\n" + body
@@ -324,7 +321,6 @@ class WitnessMemberRunner:
         return {address for node in self._record.nodes for address in (node.fabric_address, *node.addresses.values())}
 
     async def _maintain_routes(self, routes: WitnessRoutes) -> None:
-        """Maintain the routes to the nodes, and periodically refresh their addresses and the certificates."""
         loop = asyncio.get_running_loop()
         refresh_at, renew_at = loop.time() + CHECK_INTERVAL_S, loop.time()
         async with EtcdClient([self._loopback_endpoint], tls=tls_context(self._directory.pki)) as own:
@@ -356,7 +352,6 @@ class WitnessMemberRunner:
         return response.under_way
 
     async def _refresh_record(self, own: EtcdClient) -> None:
-        """Save the nodes' addresses, the timing profile and the etcd versions for the etcd member's next start."""
         prefix = key_prefix(self._record.cluster_id)
         of_nodes, of_cluster = prefix + keys.SPEC_NODE, (prefix + keys.SPEC_CLUSTER).encode()
         request = RangeRequest(key=of_nodes.encode(), range_end=range_end(of_nodes), serializable=True)

@@ -32,7 +32,6 @@ from quorate.wire.lease_page import address_lifetime_s
 
 LIFETIME_RENEW_INTERVAL_S: Final = 2.0
 MIN_CACHE_TTL_S: Final = 0.2
-"""The minimum TTL of the cached interfaces and addresses."""
 MAX_RELOAD_DUTY_CYCLE: Final = 0.05
 """The maximum fraction of time spent reloading the interface cache, which is slow with hundreds of addresses."""
 

@@ -19,7 +19,6 @@ from quorate.runtime.child_programs import ChildProgram
 BLKID_TIMEOUT_S: Final = 10.0
 """The timeout for blkid to scan all disks."""
 _NOT_FOUND: Final = 2
-"""The exit status of blkid if no disk has the name."""
 
 
 async def find_device(name: str) -> str:
@@ -51,6 +50,5 @@ async def _devices_with(tag: str) -> list[str]:
 
 
 def _has_holders(device: str) -> bool:
-    """Return True if another device is stacked on this one, as on a multipath path or a mirror leg."""
     number = device_number(device)
     return any(Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").glob("holders/*"))

@@ -47,17 +47,14 @@ from quorate.wire.program_requests import DISK_CLAIM_PATH, NO_CONTENT_RESPONSE, 
 MOUNT_COMMAND_TIMEOUT_S: Final = 86_400.0
 """The last-resort timeout for `mount` and `umount`. Normally the resource's own timeout cancels them."""
 FILE_SERVER_TIMEOUT_S: Final = 5.0
-"""The timeout for the server of a network file system to respond."""
 CHECK_INTERVAL_S: Final = 0.02
 HANG_CHECK_INTERVAL_S: Final = 1.0
 KILL_TIMEOUT_S: Final = 2.0
 """How long killed processes may take to exit before the file system is shut down regardless."""
 RELEASE_TIMEOUT_S: Final = 5.0
-"""The timeout for the device to become free after the last unmount."""
 MAX_KILL_ROUNDS: Final = 3
 """How often one unmount kills processes that keep the file system busy indirectly. Their user can start new ones."""
 MAX_LISTED_PROCESSES: Final = 3
-"""The maximum number of processes that the message of a failed stop names."""
 
 
 class MountManager(Mounts):
@@ -84,7 +81,6 @@ class MountManager(Mounts):
         self._held: dict[str, FileSystemHandle | NetworkFileSystemHandle] = {}
         self._replicated_disks: set[int] = set()
         self._points: dict[str, Path] = {}
-        """The resolved path (without symlinks) of each configured mount point."""
 
     @override
     async def find(self, name: str) -> str:
@@ -277,7 +273,6 @@ class MountManager(Mounts):
         return mounts_of_source(path)
 
     async def _unmount(self, path: str) -> bool:
-        """Unmount the file system and its nested mounts. Return False if a mount is left."""
         try:
             problems = await in_thread(unmount_all, self._mounts(path))
         except OSError as problem:
@@ -287,7 +282,6 @@ class MountManager(Mounts):
         return not self._mounts(path)
 
     async def _signal_holders(self, path: str, signal_number: signal.Signals, timeout_s: float) -> None:
-        """Signal the processes that use the file system, and wait up to `timeout_s` for them to exit."""
         deadline_s = asyncio.get_running_loop().time() + timeout_s
         named = False
         while found := await in_thread(_holders, self._mounts(path)):
@@ -466,7 +460,6 @@ async def _mount_via_staging(directory: int, files: tuple[int, ...], *args: str)
 
 
 async def _run(*argv: str, descriptors: tuple[int, ...] = ()) -> str:
-    """Run a program that inherits `descriptors`. Return "" on success, or else its output."""
     result = await ChildProgram(
         argv,
         timeout_s=MOUNT_COMMAND_TIMEOUT_S,

@@ -23,11 +23,9 @@ MAX_CONNECTIONS: Final = 16
 LISTEN_BACKLOG: Final = 1000
 """The listen backlog. Beyond it, Linux immediately refuses nonblocking connects, such as curl's."""
 MAX_REQUESTS_PER_S: Final = 50
-"""The average rate limit for the requests of one resource's programs."""
 RATE_LIMIT_BURST_S: Final = 2.0
 """The burst size of the rate limit, in seconds' worth of requests."""
 ACCEPT_RETRY_DELAY_S: Final = 1.0
-"""The delay before `accept` is retried if the resource host is out of file descriptors."""
 
 _CREDENTIALS: Final = struct.Struct("3i")
 """The PID, UID and GID of the connecting process (unix(7), SO_PEERCRED)."""

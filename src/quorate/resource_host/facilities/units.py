@@ -193,7 +193,6 @@ class SystemdUnitManager(Units):
         on_end(f"{unit} has stopped: {_exit_reason(status)}")
 
     async def _wait_for_status_change(self, unit: str, before: UnitStatus) -> UnitStatus:
-        """Return the status of a unit once systemd has noticed that one of its processes has exited."""
         checks = 0
         while True:
             checks += 1
@@ -206,7 +205,6 @@ class SystemdUnitManager(Units):
 
 
 async def _journal_tail(unit: str, since_s: float) -> str:
-    """Return the unit's last journal lines since a wall-clock time, as a suffix for an error message."""
     argv = ("journalctl", f"_SYSTEMD_UNIT={unit}", f"--since=@{since_s:.6f}", "--lines=2", "--output=cat", "--quiet")
     with contextlib.suppress(OSError):
         ended = await ChildProgram(argv, timeout_s=JOURNAL_TIMEOUT_S, max_bytes=400, keep_tail=True).run()
@@ -254,7 +252,6 @@ def _exit_reason(status: UnitStatus) -> str:
 
 
 async def _wait_for_any_exit(pids: list[int]) -> None:
-    """Wait until one of these processes has exited. Return immediately if one already has, or if there are none."""
     loop, ended = asyncio.get_running_loop(), asyncio.Event()
     pidfds: list[int] = []
     try:

@@ -27,7 +27,6 @@ from quorate.sdk.facilities import FacilityError, Processes, Program
 from quorate.wire.host_channel import Open
 
 STARTUP_CHECK_INTERVAL_S: Final = 1.0
-"""The maximum interval between attempts while the resource starts, so that its readiness is noticed soon."""
 OUTAGE_RETRY_DELAY_S: Final = 1.0
 """The delay before a check that failed during a network outage is retried."""
 MESSAGE_RATE_LIMIT: Final = (5, 60.0)

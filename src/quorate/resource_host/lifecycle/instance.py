@@ -205,7 +205,6 @@ class Instance:
         )
 
     def _pending_property_names(self) -> tuple[str, ...]:
-        """Return the properties whose new values are not in effect yet, ignoring re-encrypted secrets."""
         properties, secrets = self._pending_properties or (self.properties, self.secrets)
         old, new = ({name: one.set_by for name, one in found.items()} for found in (self.secrets, secrets))
         changed = {name for name in old.keys() | new.keys() if old.get(name) != new.get(name)}

@@ -20,7 +20,6 @@ class ProgramStatusTracker:
         self.locks: set[str] = set()
         """The locks that programs of the resource have taken."""
         self._has_subscriber = False
-        """True if a program has subscribed to the stop notification."""
 
     @property
     def stopping(self) -> bool:

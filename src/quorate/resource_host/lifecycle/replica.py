@@ -109,7 +109,6 @@ class ReplicaRunner:
         self._logged: dict[str, str] = {}
         """The last logged failure of each of the type's methods, until the method succeeds again."""
         self._problem_report_count = 0
-        """How many consecutive reports have found a problem."""
         self._is_not_followed = False
         self._was_rebuilt = False
         """True from a rebuild until the next state report, which then declares the replica able to follow the
@@ -178,7 +177,6 @@ class ReplicaRunner:
                     await self._changed.wait()
 
     async def _execute(self, step: ReplicaStep) -> bool:
-        """Execute a replication command. Return False if it must be retried."""
         try:
             await self._calls.call(step.action, lambda: self._call(step))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
@@ -303,7 +301,6 @@ class ReplicaRunner:
             os.close(directory)
 
     async def _report(self) -> None:
-        """Report the replica's state to the daemon. Skip the slow queries if a new command is waiting."""
         primary = self._host.is_primary and self._since is not None
         fits, followers, starts_alone = True, dict[str, tuple[int, ...]](), False
         is_new = has_data = self._saved == SavedReplicaState()  # data that cannot be read may exist

@@ -298,7 +298,6 @@ def _maintenance_changed(resource: ResourceMachineState, now_s: float, *, on: bo
 
 
 def _ignore_failure(resource: ResourceMachineState, detail: str) -> TransitionResult:
-    """Keep the resource online. In maintenance, report the failed health check, unless another failure is shown."""
     reported = LifecycleState(ReportedState.ONLINE, f"in maintenance, failure ignored: {detail}" if detail else "")
     if not resource.maintained or resource.reported.failure is not None or reported == resource.reported:
         return resource, ()

@@ -19,7 +19,6 @@ CANCEL_WAIT_TIMEOUT_S: Final = 0.05
 
 It must be short: the profile `fast` allows only 100 ms for stopping resources after the lease has expired."""
 TERMINATE_RETRY_INTERVAL_S: Final = 0.25
-"""The delay before a `terminate` that raised an exception is retried."""
 MAX_TERMINATE_FAILURES: Final = 4
 """If `terminate` fails this many times, the resource counts as unable to stop.
 

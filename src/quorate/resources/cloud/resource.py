@@ -31,13 +31,11 @@ from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
 
 POLL_INTERVALS_S: Final = (2.0, 5.0, 10.0, 30.0, 60.0)
-"""The polling intervals once the address points at this node. The last one repeats."""
 RETRY_DELAYS_S: Final = (1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
 """The backoff delays after failed attempts. They grow because clouds rate-limit requests."""
 REASSIGN_WARNING_THRESHOLD: Final = 3
 REASSIGN_WINDOW_S: Final = 600.0
 METADATA_CHECK_TIMEOUT_S: Final = 0.5
-"""The timeout for the metadata service in `check_node`."""
 
 
 class CloudAddress(ResourceType):
@@ -173,7 +171,6 @@ class CloudAddress(ResourceType):
 
 
 async def _try_assign(provider: Provider) -> str:
-    """Try once to assign the address to this node. Return "" on success, or else the reason."""
     refusal = ""
     try:
         await provider.identify()

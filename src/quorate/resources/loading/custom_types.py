@@ -212,7 +212,6 @@ def _load_checked(location: Path | str, load: Callable[[], object]) -> type[Reso
 
 
 def _class_in_file(path: Path) -> object:
-    """Execute a file that only root can modify, and return the resource type in it."""
     if reason := writable_file_problem(str(path.absolute())):
         raise TypeLoadError(f"{path} must not run as root, because {reason}")
     if not path.is_file():
@@ -265,4 +264,3 @@ def _run_reader(*arguments: str, code: bytes = b"") -> ManifestResult:
 
 
 _retry_at_s: Final[dict[tuple[str, str], float]] = {}
-"""The time of the next attempt for each type whose load timed out."""

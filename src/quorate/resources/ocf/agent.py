@@ -53,7 +53,6 @@ PROMOTE_PROPERTY: Final = "promote"
 TIMEOUT_PROPERTIES: Final = {"start": "start_timeout_ms", "stop": "stop_timeout_ms", "monitor": "monitor_timeout_ms"}
 MAX_ACTION_TIMEOUT_MS: Final = 86_400_000
 META_PROPERTIES: Final = frozenset({MONITOR_DEPTH_PROPERTY, PROMOTE_PROPERTY, *TIMEOUT_PROPERTIES.values()})
-"""The properties that are not passed to the agent as parameters."""
 PACEMAKER_SHIM_DIRECTORY: Final = Path(__file__).with_name("pacemaker")
 CLONE_META_ATTRIBUTES: Final = (
     "clone_max",
@@ -63,7 +62,6 @@ CLONE_META_ATTRIBUTES: Final = (
     "promoted_max",
     "promoted_node_max",
 )
-"""Pacemaker's meta-attributes that tell an agent how many clone instances run, and how many are promoted."""
 OPTIONALLY_PROMOTABLE_AGENTS: Final = frozenset(
     {"heartbeat:SAPInstance", "heartbeat:db2", "heartbeat:mysql", "heartbeat:pgsql"}
 )
@@ -75,7 +73,6 @@ OCF_ERR_CONFIGURED: Final = 6
 VALIDATE_ACTION: Final = "validate-all"
 VALIDATE_TIMEOUT_S: Final = 10.0
 BAD_PARAMETER_EXIT_CODES: Final = frozenset({2, 6})
-"""The exit codes for invalid parameters. All other errors mean that something is missing on this node."""
 INCONCLUSIVE_EXIT_CODES: Final = frozenset({None, 3})
 """The exit codes of a `validate-all` that timed out or is not implemented."""
 AGENTS_REJECTING_DEFAULTS: Final = frozenset({"heartbeat:nginx"})
@@ -87,10 +84,8 @@ REPLICATION_PARAMETERS: Final = {"heartbeat:pgsql": "rep_mode", "heartbeat:mysql
 MAX_EXIT_REASONS: Final = 3
 """The maximum number of exit reasons in a message. The first often gives the cause, and the last the effect."""
 MAX_LOGGED_LINES: Final = 30
-"""How many output lines of a failed action are written to the node's log."""
 _REASON: Final = "ocf-exit-reason:"
 _LOG_PREFIX: Final = re.compile(r"[A-Z][a-z]{2} [ 0-9]\d \d\d:\d\d:\d\d [A-Z]+: ")
-"""The timestamp and severity at the start of an agent's log line."""
 
 PROCESS_ONLY_AGENTS: Final = frozenset(
     f"heartbeat:{name}"

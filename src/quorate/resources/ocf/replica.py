@@ -49,13 +49,9 @@ TESTED_AGENTS: Final = frozenset({"heartbeat:Stateful", "heartbeat:redis"})
 SHIM_TIMEOUT_MS: Final = 15_000
 """The timeout for the Pacemaker shims. They wait 10 s for a daemon that is restarting."""
 MONITOR_INTERVAL_S: Final = 10.0
-"""The monitor interval of a replica that follows the primary."""
 UNSYNCED_MONITOR_INTERVAL_S: Final = 1.0
-"""The monitor interval of a replica that does not follow a primary yet."""
 ROLE_QUERY_INTERVAL_S: Final = 3.0
-"""The interval at which the primary queries which replicas follow it."""
 REPLICATION_START_TIMEOUT_S: Final = 60.0
-"""How long one `rebuild` attempt waits for the replica to follow the primary."""
 SCORE_INFINITY: Final = 1_000_000
 """The promotion score that agents write as INFINITY."""
 EMPTY_NOTIFY_LIST: Final = " "
@@ -78,7 +74,6 @@ class OcfReplica(OcfAgent, ReplicatedType):
         """Initialize the replica's in-memory state, without calling the agent."""
         self._is_primary = False
         self._primary: Replica | None = None
-        """The primary that this replica follows, or should follow."""
         self._follows = asyncio.Event()
         """Set once the agent has been notified of the primary, and permits a promotion of this replica."""
         self._score: int | None = None
@@ -184,7 +179,6 @@ class OcfReplica(OcfAgent, ReplicatedType):
             await asyncio.sleep(MONITOR_INTERVAL_S if is_settled else UNSYNCED_MONITOR_INTERVAL_S)
 
     async def _notify_promotion(self, node: str) -> bool:
-        """Notify the agent of the new primary. Return False if `node` is not promoted yet."""
         self._roles = await self._query_roles()
         if self._roles.primary != node:
             return False

@@ -23,7 +23,6 @@ from quorate.runtime.clock import running_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 PROPERTIES_NEEDING_RESTART: Final = ("data_directory", "bin_directory", "user", "port", "logical_replication")
-"""The properties that need a restart, although PostgreSQL does not flag them as `pending_restart`."""
 NEW_BINARIES_LABEL: Final = "the newly installed PostgreSQL"
 RETRY_INTERVAL_S: Final = 10.0
 """The delay before rejected values are tried again. A missing file may have been added."""
@@ -83,7 +82,6 @@ class Reconfigurer:
         """The settings of the last start, and of the last successful start."""
         self._directories, self._server, self._setting = directories, server, setting
         self._working: Settings | None = None
-        """The properties that the server last accepted."""
         self._tried: Settings | None = None
         self._due_s = 0.0
         self._program: object = None

@@ -55,7 +55,6 @@ from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPos
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceFailed, ResourceProblem
 
 STANDBY_READY_TIMEOUT_S: Final = 2.0
-"""How long `stand_by` waits for the server and the primary. Slower work continues afterwards."""
 LOOKS_ALIVE_TIMEOUT_S: Final = 2.0
 IS_ALIVE_TIMEOUT_S: Final = 3.0
 """How long a new connection may wait for the first response, in the looks-alive and is-alive checks.
@@ -63,7 +62,6 @@ IS_ALIVE_TIMEOUT_S: Final = 3.0
 With seven runnable processes per CPU, a server needed at most 0.3 s."""
 FOLLOW_RETRY_INTERVAL_S: Final = 0.01
 SLOT_CHECK_INTERVAL_S: Final = 10.0
-"""The interval between checks that a standby has synchronized all logical slots."""
 PREPARE_PROMOTION_SCRIPT: Final = read_script(__file__, "before-promotion", STANDBY_MARK=STANDBY_MARKER)
 
 
@@ -121,7 +119,6 @@ class Postgresql(ReplicatedType):
         self._stall = StallDetector(running_time_s())
         self._slot_problem, self._slots_due_s = "", 0.0
         self._is_primary = self._is_standby = False
-        """Whether the server runs on complete data, as primary or as standby."""
         self._is_sealed = False
         """True if the standby is guaranteed to receive no WAL."""
         self._lacks_data = False
@@ -289,7 +286,6 @@ class Postgresql(ReplicatedType):
         self._is_standby, self._is_sealed, self._sealed_at = True, True, None
 
     async def _follow(self) -> bool:
-        """Follow the primary if this replica can catch up from it. Return False if that is not known yet."""
         if self._followed is not None:
             if not self._server.running:
                 raise ResourceFailed(f"the standby has exited: {await self._server.startup_error()}")
@@ -390,7 +386,6 @@ class Postgresql(ReplicatedType):
         return self._sealed_at
 
     async def _reason_to_stop(self) -> str:
-        """Return why the running standby must restart, or "". Also apply changed properties to it."""
         found = await self._directories.inspect(self._server.settings)
         if not found.usable:  # PostgreSQL itself notices missing data only after a minute
             return "somebody has promoted it" if found.has_diverged else "its data are missing"
@@ -546,7 +541,6 @@ class Postgresql(ReplicatedType):
         return {node: (self.promotion.generation, lsn) for node, lsn in followers.items()}
 
     async def _renew_logins(self) -> str:
-        """Renew the replication credentials. Return a warning about the TLS settings, or "" if there is none."""
         await self._config.load_credentials()
         problem = await self._logins.problem()
         await self._logins.update_role_password()
@@ -665,7 +659,6 @@ class Postgresql(ReplicatedType):
             self.context.log("the standby has exited, and will be started again", level="warning")
 
     async def _reload_settings(self) -> Settings:
-        """Re-read the properties. The server must be stopped."""
         self._server.settings, self._lacks_data = (
             await self._reconfigurer.before_start(self.read_settings(Settings)),
             False,

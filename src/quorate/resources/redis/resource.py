@@ -53,17 +53,14 @@ class Redis(ReplicatedType):
         self._server = Server(self.context, self.read_settings(Settings), self._on_exit)
         self._tls_migration = TlsMigration(self._server)
         self._access_problem = ""
-        """Why the running server does not have the current credentials, or "" if it does."""
         self._is_primary = self._is_standby = False
         self._followed: Replica | None = None
         self._connected_s = 0.0
         """When the standby started to follow its primary, or last had a link to it."""
         self._replid = ""
-        """The replication ID that the standby had at the last check."""
         self._marked = RedisState(data="")
         """The primary's state after it last incremented the version counter (`RedisState.mark`)."""
         self._stopped_at: ReplicaPosition | None = None
-        """The position of the stopped server, if it is known."""
 
     # ---------------------------------------------------------------- data
 
@@ -141,7 +138,6 @@ class Redis(ReplicatedType):
         return self._server.running and await self._server.needs_restart(self.read_settings(Settings))
 
     async def _must_stop(self, state: RedisState | None) -> bool:
-        """Return True if a standby has lost its data, or if replication broke off and properties have changed."""
         if state is None:
             return not await self._server.has_data()
         previous, self._replid = self._replid, state.replid
@@ -280,7 +276,6 @@ class Redis(ReplicatedType):
             raise
 
     async def _mark(self, state: RedisState) -> RedisState:
-        """Increment the version counter in the primary's data, if the data changed or the counter was overwritten."""
         marked, is_secured = self._marked, self._server.is_secured
         written = replace(marked, mark=marked.mark + 1, is_secured=is_secured)
         if state.is_lost or state.stamp != marked.stamp:

@@ -38,7 +38,6 @@ DUMMY_PRIMARY_ADDRESS: Final = ("127.0.0.1", "0")
 """An address that no server can have. A replica of it receives no changes, and accepts no writes from clients."""
 SOCKET_FILE: Final = "quorate.socket"
 TLS_ONLY_MARKER_FILE: Final = "quorate.secured"
-"""The marker file in the data directory that forbids replication without TLS (see `TlsMigration`)."""
 FUNCTION_MISSING_ERROR: Final = "Function not found"
 """Part of the error that Redis returns if the function `quorate_state`, which identifies the dataset, is missing."""
 FUNCTION_REPLACED_ERROR: Final = "script with write flag"
@@ -47,7 +46,6 @@ WRITE_DATASET_ID_SCRIPT: Final = read_script(__file__, "note-identity", REDIS_ID
 MARK_TLS_ONLY_SCRIPT: Final = read_script(__file__, "note-secured", SECURED=TLS_ONLY_MARKER_FILE)
 
 WRITE_BLOCKING_SETTINGS: Final = ("maxmemory", "min-replicas-to-write")
-"""The settings that can make Redis reject writes."""
 EXIT_UNRELATED_FILES, EXIT_NO_TLS_SUPPORT, EXIT_PLAINTEXT_ALLOWED = 3, 4, 5
 PREPARE_SCRIPT: Final = read_script(
     __file__,
@@ -85,13 +83,11 @@ class Server:
         self.files = CredentialFiles(context.resource_id)
         self._own_password = ""
         self._credentials: Credentials | None = None
-        """The credentials that the running server uses."""
         self.refusal = ""
         """Why the server did not report its state at the last query. Empty if it did."""
         self._known: RedisState | None = None
         """The last state that the running server reported while the cluster's function was intact."""
         self._written_identity = ""
-        """The identity that was written to the data directory since the start."""
         self._context = context
         self._on_end = on_end
         self._sandbox: Sandbox | None = None

@@ -36,7 +36,6 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFai
 
 PROGRAM_TIMEOUT_S: Final = 60.0
 SLOW_OPERATION_TIMEOUT_S: Final = 3600.0
-"""The timeout for operations whose duration grows with the size of the disk."""
 USERMODE_HELPER: Final = Path("/sys/module/drbd/parameters/usermode_helper")
 DISK_FAILED_MARKER, STATE_FILE_SYMLINK = drbd.DISK_FAILED_MARKER, "note"
 """After a disk error, the handler creates the marker `DISK_FAILED_MARKER`, and truncates the file to which
@@ -60,7 +59,6 @@ class KernelDrbdDevice(DrbdDevice):
     def __init__(self, context: Context, settings: Callable[[], Settings], note: Path) -> None:
         self._context, self._current_settings, self._state_file = context, settings, note
         self._used: Settings | None = None
-        """The properties with which this object brought the device up. None while it is down."""
         self._endpoints: connection.Endpoints = ("", "", 0)
 
     @property

@@ -19,7 +19,6 @@ from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import ResourceFailed
 
 PAIR_STATE_KEY: Final = "pair"
-"""The name of the stored value that holds the `PairState`."""
 
 
 class DiskReplica(ReplicatedType):
@@ -175,7 +174,6 @@ class DiskReplica(ReplicatedType):
 
     @property
     def _address(self) -> str:
-        """The address of this node. Empty if it is no longer a possible owner."""
         return next((one.address for one in self.replicas if one.node == self.context.node), "")
 
     @property

@@ -29,7 +29,6 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnline
 
 POLL_INTERVAL_S: Final = 0.02
 PEER_CONNECT_TIMEOUT_S: Final = 5.0
-"""How long a new primary waits for an in-sync standby to connect."""
 DEMOTE_ATTEMPTS: Final = 20
 """The number of demotion attempts. After each change of a device, udev opens it briefly."""
 

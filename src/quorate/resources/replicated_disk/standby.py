@@ -17,7 +17,6 @@ from quorate.sdk.resource_type import ResourceFailed
 
 RESYNC_POLL_INTERVAL_S: Final = 0.25
 RESYNC_CONNECT_TIMEOUT_S: Final = 10.0
-"""The timeout for a standby to reach its primary in one resync attempt."""
 
 
 class DiskStandby(DiskReplica):
@@ -49,7 +48,6 @@ class DiskStandby(DiskReplica):
         return await self._follow()
 
     async def _follow(self) -> bool:
-        """Connect if no resync is needed. Return False if one is."""
         if self.device.is_misconfigured():
             await self.terminate()
         position, status = await self._own_position(), self.device.status()

@@ -36,7 +36,6 @@ from quorate.sdk.facilities import CannotStart, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 STATE_DIRECTORY: Final = ".quorate"
-"""The directory, at the root of the disk, that holds the state of all servers."""
 RUN_DIRECTORY: Final = Path("/run/quorate/shares")
 """The parent of one directory per server, with its configuration and its state for current connections.
 
@@ -195,7 +194,6 @@ class FileShare(SandboxedService):
             return str(sock.getsockname()[0]) == host
 
     async def _send_health_request(self) -> str:
-        """Send the health check request. Return why there was no response, or ""."""
         if not self._has_address():
             return ""
         try:

@@ -25,7 +25,6 @@ _ROLES: Final = (
 _AGENTS: Final = ("fence_ipmilan", "fence_redfish", "fence_idrac", "fence_ilo5", "fence_pve", "fence_virsh")
 _ACTIONS: Final = (("off", "power it off"), ("reboot", "restart it"))
 PLUG_FIELD_PREFIX: Final = "plug:"
-"""Name prefix of the form fields that hold a node's plug on a fence device."""
 
 
 class _NumericSetting(LocalValue):
@@ -186,7 +185,6 @@ def _as_change(made: Dialog, current: FenceDeviceView, wanted: NewFenceDevice) -
 def _parse_numbers(
     current: FenceDeviceView | None, form: Form
 ) -> tuple[dict[str, str], dict[str, int], tuple[Problem, ...]]:
-    """Parse the numeric fields into (texts, values, problems). An empty field means the default."""
     texts, numbers, problems = dict[str, str](), dict[str, int](), list[Problem]()
     for one in _NUMERIC_SETTINGS:
         shown = one.text(current) if current and one.text(current) != one.text(_DEFAULTS) else ""

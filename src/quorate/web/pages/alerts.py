@@ -23,7 +23,6 @@ _SEVERITIES: Final[tuple[tuple[AlertSeverity, str], ...]] = (
     ("error", "only errors"),
 )
 _SETTINGS: Final = ("mode", "target", "severity", "server", "user")
-"""The settings that the dialogs show, in the order of the command's options."""
 _TARGETS: Final[dict[AlertMode, str]] = {
     "mail": "Mail address",
     "webhook": "Address of the webhook",
@@ -34,7 +33,6 @@ _SECRETS: Final[dict[AlertMode, tuple[tuple[str, str], ...]]] = {
     "webhook": (("token", "Token for the webhook"), ("url", "Address of the webhook, if it is a secret")),
     "command": (),
 }
-"""The secrets that each kind of receiver can have, with their labels."""
 STORED_SECRET_HINT: Final = "is set, and never shown; if this field is empty, the stored value stays"  # noqa: S105
 
 
@@ -120,7 +118,6 @@ def _apply_form(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
 
 
 def _options(wanted: NewAlertReceiver, current: NewAlertReceiver) -> Iterator[str]:
-    """Yield the CLI options that turn `current` into `wanted`."""
     for name in _SETTINGS:
         if getattr(wanted, name) != getattr(current, name):
             yield from ("--mode" if name == "mode" else f"--{name}", getattr(wanted, name) or "-")

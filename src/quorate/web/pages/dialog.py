@@ -32,7 +32,6 @@ from quorate.web.pages.settings import (
 Form = Mapping[str, str]
 NODE_STOP_VERBS: Final = frozenset(("stop", "restart", "evict"))
 MOVE_BACK_VERB: Final = "move-back"
-"""The verb of the bulk action that moves groups back to their previous nodes."""
 SETTING_FIELD_PREFIX: Final = "set:"
 """Name prefix of the form fields for a resource type's properties, which can have any name."""
 
@@ -205,7 +204,6 @@ def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form
 
 
 def _move_back_path(groups: Sequence[tuple[str, str]]) -> str:
-    """Return the URL path of the dialog that moves each group to its paired node, or "" without groups."""
     if len(groups) < 2:
         return next((f"/groups/{quote(name)}/move?{urlencode({'to': node})}" for name, node in groups), "")
     names, nodes = (",".join(found) for found in zip(*groups, strict=True))

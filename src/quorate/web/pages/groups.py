@@ -47,7 +47,6 @@ _PLACEMENT: Final = {
     "demand": "Requires",
     "required_proof": "Proof before a failover",
 }
-"""The other settings that affect placement, with their labels."""
 
 
 class GroupRow(LocalValue):

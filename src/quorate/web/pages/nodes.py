@@ -17,7 +17,6 @@ from quorate.schema.previews import FailureImpactView
 from quorate.web.pages.problem_panel import ProblemPanel, node_panel
 
 MAX_LISTED_GROUPS: Final = 5
-"""Longer lists of groups with the same reason are shown only as a count."""
 
 
 class NodeRow(LocalValue):

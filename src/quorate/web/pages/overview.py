@@ -31,18 +31,14 @@ from quorate.web.pages.problem_panel import concerns_group_resource
 
 MAX_NODES_FOR_FULL_MAP: Final = 16
 MAX_GROUPS_FOR_FULL_MAP: Final = 200
-"""In a larger cluster, the overview shows only the groups that are down or have no failover target."""
 
 REDUNDANT_PROBLEM_CODES: Final = frozenset((
     "group_failed", "group_not_online", "group_partly_offline",
     "no_failover_target", "store_no_further_loss", "node_not_up",
     "node_quarantined",
 ))  # fmt: skip
-"""Codes of the problems that the overview's summary cards and node map already show."""
 MAX_LISTED_OFFLINE_GROUPS: Final = 3
-"""Maximum number of intentionally stopped groups that the overview lists by name."""
 MAX_PROBLEM_PANELS: Final = 2
-"""Maximum number of problem panels on the overview. Each explains why one group is down."""
 
 
 class SummaryCard(LocalValue):

@@ -39,7 +39,6 @@ GROUP_PAGE_WARNING_CODES: Final = frozenset(
         *("adoption_pending", "unmanaged_server_runs", "unmanaged_server_stopped"),
     }
 )
-"""The resource warnings that a group's page shows even if the group is in its desired state."""
 
 
 class LogExcerpt(LocalValue):
@@ -154,7 +153,6 @@ def _with_settings_button(remedies: tuple[Remedy, ...], failed: ResourceView) ->
 
 
 def _sentences(texts: Iterable[str], names: Collection[str]) -> tuple[str, ...]:
-    """Format texts as sentences. A leading name from `names` is not capitalized."""
     return tuple(
         f"{(text if text.split()[0] in names else capitalize_sentence(text)).removesuffix('.')}." for text in texts
     )

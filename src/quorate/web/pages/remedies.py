@@ -121,7 +121,6 @@ _CLUSTER_BUTTONS: Final[Mapping[tuple[str, ...], Button]] = {
     ("quorum", "show"): Button("See who votes", "/quorum"),
     ("quorum", "set"): Button("Set the quorum", "/make/quorum"),
 }
-"""Buttons for the commands that concern no group, node or resource, by argv prefix."""
 
 
 def _button_for_verb(kind: ObjectKind, name: str, verb: str, options: Sequence[str]) -> Button | None:
@@ -131,7 +130,6 @@ def _button_for_verb(kind: ObjectKind, name: str, verb: str, options: Sequence[s
 
 
 def _button_for_setting(noun: str, name: str, setting: str, values: Sequence[str]) -> Button:
-    """The dialog prefills the value, unless it is a placeholder like NUMBER."""
     if noun == "resource" and setting.startswith(("health_check", "possible_owner", "depends_on", "set")):
         return edit_button(name)
     query = f"?{urlencode({SETTING_FIELD_PREFIX + setting: values[0]})}" if values and not values[0].isupper() else ""

@@ -19,11 +19,9 @@ VERB_ALIASES: Final = {
     ("nodes", "remove"): "evict",
     ("nodes", "delete"): "evict",
 }
-"""Synonyms that users type for actions."""
 SEARCHABLE_PAGES: Final = frozenset(
     {"alerts", "availability", "changes", "drills", "fencing", "incidents", "networks", "quorum", "settings", "users"}
 )
-"""The pages that users can open by name."""
 
 
 class SearchResult(LocalValue):

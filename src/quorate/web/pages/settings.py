@@ -54,7 +54,6 @@ _LABELS: Final = {
     "separate_monitor": "own resource host",
     "spread_class_names": "is spread with",
 }
-"""Labels for settings whose names are not descriptive enough."""
 
 
 class SettingRow(LocalValue):

@@ -123,7 +123,6 @@ def delete(session: Session, name: str) -> None:
 
 
 def _fault_domains_page(found: FaultDomainList) -> Page:
-    """Return a page with one row for each fault domain, indented like a tree."""
     if not found.domains:
         return Page((Section(sentences=("there are no fault domains",)),))
     rows = tuple(

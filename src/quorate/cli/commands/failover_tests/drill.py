@@ -124,7 +124,6 @@ def _start(session: Session, kind: str, target: str) -> NoReturn:
 
 
 def _drills_page(found: DrillList) -> Page:
-    """Return a page with one row for each drill, the newest first."""
     if not found.drills:
         return Page((Section(sentences=("there was no drill yet",)),))
     rows = tuple(

@@ -76,7 +76,6 @@ def _receiver_options(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def _dash_to_empty(value: str | None) -> str | None:
-    """`-` stands for the empty string, which these options reject."""
     return "" if value == "-" else value
 
 

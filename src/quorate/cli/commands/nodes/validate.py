@@ -47,7 +47,6 @@ if TYPE_CHECKING:
     from quorate.node.validation.session import ValidationSession
 
 DEFAULT_RENDEZVOUS_PORT: Final = 7404
-"""The port on which `--wait-for` listens if the web console's port is disabled."""
 
 
 @click.command()

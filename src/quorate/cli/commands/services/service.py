@@ -50,11 +50,9 @@ from quorate.schema.preflight import preflight_request
 from quorate.schema.resources import NewResource
 
 TEMPLATE_OPTIONS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
-"""The options that choose a service template. Without one, the group has only a disk, an address, or both."""
 REPLICATED_DISK_PROPERTY_PATTERN: Final = re.compile(
     r"(minor|take_over_from|resync_rate_mib|copy_rate_mib|disk_timeout_ms|device@[^=]+)="
 )
-"""Matches the properties that belong to the replicated disk, not to the server."""
 DATA_LOCATION_PROPERTIES: Final = (
     "data_directory",
     "wal_directory",
@@ -64,7 +62,6 @@ DATA_LOCATION_PROPERTIES: Final = (
     "volumes",
     "definition",
 )
-"""The properties of built-in types that say where a service keeps its data."""
 FIRST_START_TIMEOUT_S: Final = 120.0
 """The default timeout of `quorate add`. The first start may create a database or pull an image."""
 
@@ -182,7 +179,6 @@ def add(
 
 
 def _select_template(given: Mapping[str, str | bool]) -> tuple[ServiceTemplate, dict[str, str]]:
-    """Return the service template that the options select, and their values by field. Raise Refused."""
     chosen = [kind for kind in TEMPLATE_OPTIONS if f"--{kind}" in given]
     chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
     if len(chosen) != 1:
@@ -214,7 +210,6 @@ def _select_template(given: Mapping[str, str | bool]) -> tuple[ServiceTemplate, 
 def _with_properties(
     session: Session, resources: tuple[NewResource, ...], properties: tuple[str, ...], secrets: tuple[str, ...]
 ) -> tuple[NewResource, ...]:
-    """Apply the properties to the server resource or, without one, to the disk."""
     token = tuple(word for word in secrets if word.startswith("token="))
     if token and (cloud := next((one for one in resources if one.name == CLOUD_RESOURCE_NAME), None)):
         with_token = replace(cloud, properties=cloud.properties | read_secret_properties(token, lambda _: None))
@@ -241,7 +236,6 @@ def _configure_replicated_disk(session: Session, disk: NewResource, properties: 
 
 
 def _with_resource_location(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
-    """Make a problem's location name the resource instead of its index in the batch."""
     names = {str(number): one.name for number, one in enumerate(resources, len({one.group for one in resources}))}
     return replace(problem, where=re.sub(r"^changes\.(\d+)", lambda found: names.get(found[1], "group"), problem.where))
 

@@ -94,7 +94,6 @@ class RepositoryMaintainer:
             query,
         )
         self._is_gapless = False
-        """True if the archive has no gap after the newest backup."""
         self._check_due_s = self._gaps_due_s = 0.0
         self._backup_lock, self._check_lock = asyncio.Lock(), asyncio.Lock()
 

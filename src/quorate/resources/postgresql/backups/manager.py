@@ -41,7 +41,6 @@ MAX_BACKOFF_S: Final = 1800.0
 BACKUP_OVERDUE_AFTER_S: Final = 24 * 3600.0
 MAX_ARCHIVE_DELAY_S: Final = 300
 REPOSITORY_CHECK_INTERVAL_S: Final = 10.0
-"""The check interval on a replica that does not write to the repository."""
 VERIFY_RETRY_DELAY_S: Final = 6 * 3600.0
 BACKUP_SESSION_CONNINFO: Final = "application_name=quorate-backups"
 RESTART_REQUIRED_MESSAGE: Final = (
@@ -74,7 +73,6 @@ class BackupManager:
         self._repository = Repository(context, directories, settings())
         self._restores = RestoreRunner(self._repository, directories.for_background_tasks(), self.adopter)
         self._maintainer: RepositoryMaintainer | None = None
-        """None unless this replica is a primary with backups."""
         self._work: asyncio.Task[None] | None = None
         self._failure, self._pause_s, self._due_s = "", MIN_BACKOFF_S, 0.0
         self._record, self._jobs, self._check = (
@@ -390,8 +388,6 @@ class BackupManager:
 
 
 class _StandbyRepositoryChecker:
-    """Checks that this node sees the same backup repository as the primary, with the newest backup in it."""
-
     def __init__(self, repository: Repository) -> None:
         self.problem = ""
         self._repository = repository

@@ -142,7 +142,6 @@ class PointInTimeRecovery:
         return [f"--{name}={value}" for name, value in {**values, **more}.items()]
 
     async def _run(self, timeline: int, stop: str) -> str:
-        """Run a server that accepts no connections until it exits. Return its last log messages."""
         settings = self._settings
         fetch = ("/bin/sh", self._repository.wrapper, f"--pg1-path={settings.data_directory}", "--no-archive-async")
         values = {

@@ -48,7 +48,6 @@ _OVERFLOW: Final = "pgbackrest-overflow.conf"
 _DISCARD: Final = "# discard"
 _LOCATION: Final = re.compile(r"repo1?-(type|path|(sftp-)?host|\w+-(account|bucket|container|endpoint))")
 WRAPPER_SCRIPT_NAME: Final = "pgbackrest"
-"""The wrapper script that runs pgBackRest for this resource. Administrators can use it too."""
 PGOPTIONS: Final = " ".join(
     "--{}={}".format(name, value.replace(" ", "\\ ")) for name, value in LOCAL_SESSION_SETTINGS.items()
 )

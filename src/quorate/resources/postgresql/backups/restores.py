@@ -42,7 +42,6 @@ T = TypeVar("T")
 
 SPACE_CHECK_INTERVAL_S: Final = 0.2
 RESTORE_SUFFIX: Final = "restored-"
-"""With the job id appended, the suffix of every directory that a restore creates."""
 MAX_RESERVE_BYTES: Final = 1 << 30
 """The upper bound of the free space that a restore leaves on each disk. Below it, the reserve is 5% of the disk."""
 
@@ -242,7 +241,6 @@ def _spare_bytes(directories: Iterable[str]) -> dict[Path, int]:
 
 
 def _require_space(directories: Iterable[str], size_bytes: int) -> None:
-    """Raise ResourceFailed unless a database of this size fits into these directories."""
     spare = _spare_bytes(directories)
     if (free := max(0, sum(spare.values()))) < (needed := size_bytes * 11 // 10):
         raise ResourceFailed(

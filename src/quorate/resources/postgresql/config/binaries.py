@@ -9,7 +9,6 @@ from typing import Final
 from quorate.resources.postgresql.config.manifest import Settings
 
 SUPPORTED_VERSIONS: Final = ("15", "16", "17", "18")
-"""The major versions whose WAL and control file the type can read, oldest first."""
 BINDIR_PATTERNS: Final = ("usr/lib/postgresql/*/bin", "usr/pgsql-*/bin", "usr/local/pgsql/bin", "usr/bin")
 """The bindirs of Debian and Ubuntu, PGDG's RHEL packages, a source build, and RHEL itself."""
 

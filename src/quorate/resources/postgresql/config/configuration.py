@@ -38,7 +38,6 @@ STANDBY_NAME_PREFIX: Final = "quorate:"
 
 PostgreSQL identifies a synchronous standby by this name alone, and backup tools are often named after a node."""
 _MAX_APPLICATION_NAME_BYTES: Final = 63
-"""PostgreSQL truncates `application_name` to this length."""
 SLOT_PREFIX: Final = "quorate_"
 """The name prefix of a standby's replication slot on the primary."""
 
@@ -50,7 +49,6 @@ REPLICATION_CONF: Final = "replication.conf"
 HBA_CONF: Final = "access.conf"
 IDENT_CONF: Final = "user_names.conf"
 IDENT_MAP: Final = "quorate"
-"""The map in `IDENT_CONF` of the OS users that may log in as the database superuser."""
 PASSFILE: Final = "password"
 
 REPLICATION_PARAMETERS: Final = ("quorate.setting", "synchronous_standby_names", "primary_conninfo")
@@ -68,7 +66,6 @@ _DEFAULTS: Final = {
     "wal_retrieve_retry_interval": "100ms",
     "wal_sender_timeout": "5s",
 }
-"""Settings that the administrator can override."""
 _KEEPALIVE: Final = {"keepalives_idle": "30", "keepalives_interval": "10", "keepalives_count": "9"}
 """Aborts a copy whose source is unreachable for two minutes. By default, TCP waits two hours."""
 

@@ -16,7 +16,6 @@ REPLAY_STALL_TIMEOUT_S: Final = 45.0
 """A streaming standby is stalled after this long without replay progress. By default, a read query may delay replay
 for 30 s."""
 REBUILD_AFTER_STALL_S: Final = 120.0
-"""A standby is rebuilt if it cannot use the WAL of a responsive primary for this long."""
 
 
 class LagTracker:

@@ -201,7 +201,6 @@ class Rebuilder:
             raise foreign_database_error(self._server.settings.data_directory)
 
     async def _rewind(self, source: str) -> str:
-        """Run pg_rewind. Return why it could not be used, or "" on success."""
         settings, file = self._server.settings, str(self._directories.run / MAIN_CONF)
         await self._remove_lock_and_files("standby.signal")  # after a crash, pg_rewind starts a server
         if not (await self._server.control_data()).has_checkpoint:

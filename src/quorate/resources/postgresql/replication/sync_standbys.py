@@ -25,9 +25,7 @@ from quorate.sdk.replicated_type import MembersDoNotFollow
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context
 
 STANDBY_CATCH_UP_TIMEOUT_S: Final = 60.0
-"""The timeout for the synchronous standbys to receive a new primary's first change."""
 STANDBY_CONNECT_TIMEOUT_S: Final = 5.0
-"""How long a new primary waits while too few synchronous standbys are connected."""
 MAX_SYNC_LAG_BYTES: Final = 128 << 20
 MAX_REJOIN_LAG_BYTES: Final = 16 << 20
 """A standby stops being synchronous when its replay lags the best ones by more than `MAX_SYNC_LAG_BYTES`. It becomes

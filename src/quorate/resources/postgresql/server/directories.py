@@ -33,7 +33,6 @@ INCOMPLETE_MARKER_SUFFIX: Final = ".incomplete"
 """The suffix that is appended to the data directory's name to form the marker's name."""
 DISK_TIMEOUT_S: Final = 30.0
 MIN_FREE_BYTES: Final = 1 << 20
-"""A disk with less free space than this counts as full."""
 
 
 class DataDirectoryState(LocalValue, kw_only=True):

@@ -41,7 +41,6 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFai
 PROGRAM_TIMEOUT_MS: Final = 20_000
 QUERY_TIMEOUT_S: Final = 20.0
 MIN_READY_POLL_INTERVAL_S: Final = 0.005
-"""The initial interval between attempts to connect to a starting server."""
 MAX_READY_POLL_INTERVAL_S: Final = 0.5
 KILL_TIMEOUT_S: Final = 10.0
 """How long killed processes may take to exit. After that, they are assumed to be blocked on a disk."""
@@ -64,10 +63,8 @@ START_SCRIPT: Final = read_script(
 STOP_SCRIPT: Final = read_script(__file__, "stop")
 KILL_PREAUTH_BACKENDS_SCRIPT: Final = read_script(__file__, "end-silent-clients")
 PREAUTH_BACKEND_GRACE_S: Final = 0.5
-"""How long a stop waits for clients that have connected but sent nothing."""
 KILL_ARCHIVER_SCRIPT: Final = read_script(__file__, "end-archiver")
 ARCHIVER_GRACE_S: Final = 2.0
-"""How long a stop waits for the archiver after the shutdown checkpoint."""
 MERGE_CA_FILES_SCRIPT: Final = read_script(__file__, "join-authorities")
 READ_SETTINGS_SCRIPT: Final = read_script(__file__, "read-settings")
 SUPPRESSED_LOG_MESSAGES: Final = (
@@ -80,7 +77,6 @@ SUPPRESSED_LOG_MESSAGES: Final = (
 )
 """Server messages that are not logged. They only echo the resource's own actions, several times a second."""
 START_LOG: Final = f"{SOCKET_DIRECTORY}/start.log"
-"""The file that gets a copy of the server's messages until it is ready."""
 CRASH_LOG: Final = f"{SOCKET_DIRECTORY}/crash.log"
 """The file that gets the first message, since the start, about a process killed by a signal."""
 _CRASH: Final = r"/LOG: .*\(PID [0-9]+\) was terminated by signal/"
@@ -127,7 +123,6 @@ class Server:
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
         self._killed: asyncio.Task[None] | None = None
-        """The task that waits for the most recently killed processes to exit."""
         self._killed_s = 0.0
         self._ports = PortChecker()
         self._start_fault = ""
