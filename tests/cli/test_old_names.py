@@ -15,8 +15,7 @@ from command_tree import COMMANDS
 from in_memory.command_line import CommandLine
 from pages.promised_names import leaf_of, promised
 
-from quorate.cli.deprecated_names import replace_deprecated_names
-from quorate.cli.main import main
+from quorate.cli.main import main, replace_deprecated_names
 from quorate.core.alerts.cluster_alerts import passes_filters
 from quorate.model import old_names
 from quorate.model.base import decode, encode, replace

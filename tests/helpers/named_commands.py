@@ -12,8 +12,7 @@ from typing import Final
 
 import click
 
-from quorate.cli.deprecated_names import replace_deprecated_names
-from quorate.cli.main import main
+from quorate.cli.main import main, replace_deprecated_names
 from quorate.model.problems import Refused
 
 GAP: Final = "GAP"

@@ -20,10 +20,10 @@ from own_user import OWN_USER
 
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.resources import BUILT_IN_TYPES, TYPE_FACTORY_BY_PREFIX, find_manifest, find_type
-from quorate.resources.daemon_tracker import DaemonTracker
 from quorate.resources.existing_data import require_no_server
 from quorate.resources.redis.manifest import Settings
 from quorate.resources.redis.server import server_ports
+from quorate.resources.sandboxed_service import DaemonTracker
 from quorate.resources.server_ports import PortChecker
 from quorate.resources.server_processes import MIGRATION_MARKER_URI, SERVER_FINDERS, ServerKey, find_server, find_vm
 from quorate.runtime.overriding import override

@@ -22,9 +22,8 @@ from pages.type_reference_page import PAGE
 
 from quorate import client, model, node, resource_host, resources, wire
 from quorate.api.openapi.document import build_openapi_document
-from quorate.cli.deprecated_names import replace_deprecated_names
 from quorate.cli.exit_statuses import ExitStatus
-from quorate.cli.main import main
+from quorate.cli.main import main, replace_deprecated_names
 from quorate.core.authority.messages import Unsettled
 from quorate.core.authority.timings import Timings
 from quorate.model.base import LocalValue, MutableState, Value

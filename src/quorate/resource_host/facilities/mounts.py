@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import errno
 import os
 import signal
 import tempfile
@@ -25,11 +26,18 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters import disk_ids, file_systems, hidden_holders, replicated_disks
-from quorate.files.mounts import Mount, all_mounts, is_network_source, mounts_of_device, mounts_of_source
+from quorate.adapters.file_systems import device_number
+from quorate.files.mounts import (
+    SOURCE_TAG_PREFIXES,
+    Mount,
+    all_mounts,
+    is_network_source,
+    mounts_of_device,
+    mounts_of_source,
+)
 from quorate.files.paths import locate_file
 from quorate.files.unmounting import unmount_all, with_submounts
 from quorate.model.base import encode
-from quorate.resource_host.facilities.device_names import find_device
 from quorate.resource_host.facilities.disk_monitor import DiskMonitor
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.stored_values import response_error_text
@@ -55,6 +63,9 @@ RELEASE_TIMEOUT_S: Final = 5.0
 MAX_KILL_ROUNDS: Final = 3
 """How often one unmount kills processes that keep the file system busy indirectly. Their user can start new ones."""
 MAX_LISTED_PROCESSES: Final = 3
+BLKID_TIMEOUT_S: Final = 10.0
+"""The timeout for blkid to scan all disks."""
+_NOT_FOUND: Final = 2
 
 
 class MountManager(Mounts):
@@ -352,7 +363,7 @@ def _inspect_device(device: str) -> tuple[str, FileSystemHandle | NetworkFileSys
 async def resolve_mount_source(name: str) -> str:
     """Return the kernel's path of a disk, or the source of a network file system. Raises DeviceMissing."""
     try:
-        return name if is_network_source(name) else await find_device(name)
+        return name if is_network_source(name) else await _find_device(name)
     except OSError as problem:
         raise DeviceMissing(f"this node cannot use {name}: {problem.strerror or problem}") from problem
 
@@ -474,3 +485,39 @@ async def _run(*argv: str, descriptors: tuple[int, ...] = ()) -> str:
     return (
         " ".join(result.output.decode(errors="replace").split()) or f"status {result.status}" if result.status else ""
     )
+
+
+# Resolve a path, `UUID=…` or `LABEL=…` to a block device. UUIDs and labels are read from the disks themselves, not from
+# udev. Its symlinks in /dev/disk are missing if another node created the file system, and point to an arbitrary disk if
+# several have the same name.
+async def _find_device(name: str) -> str:
+    """Return the kernel's path for a block device.
+
+    Raises FileNotFoundError if this machine has no such device now, and OSError for other problems: a symlink that an
+    unprivileged user controls, or several disks with this name.
+    """
+    found = await _devices_with(name) if name.startswith(SOURCE_TAG_PREFIXES) else [name]
+    if not found:
+        raise FileNotFoundError(errno.ENOENT, "no disk has this name")
+    if len(found) > 1:
+        raise OSError(errno.ENOTUNIQ, f"several disks have this name: {', '.join(found)}. Give the path of one of them")
+    with locate_file(found[0]) as location:
+        device_number(path := location.path)
+    return path
+
+
+async def _devices_with(tag: str) -> list[str]:
+    """Return the devices with this UUID or label, except those that are components of another device."""
+    command = ("blkid", "--cache-file", os.devnull, "--output", "device", "--match-token", tag)
+    result = await ChildProgram(command, timeout_s=BLKID_TIMEOUT_S).run()
+    if result.status is None:
+        message = "a disk of this node does not respond to the search. A name below /dev/disk/by-id needs no search"
+        raise OSError(errno.EIO, message)
+    if result.status not in {0, _NOT_FOUND}:
+        raise OSError(errno.EIO, f"blkid {result.summary}")
+    return sorted(device for device in os.fsdecode(result.output).splitlines() if not _has_holders(device))
+
+
+def _has_holders(device: str) -> bool:
+    number = device_number(device)
+    return any(Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").glob("holders/*"))

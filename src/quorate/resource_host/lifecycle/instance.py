@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Coroutine, Iterator, Mapping
+import itertools
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Protocol, assert_never, cast
@@ -27,7 +28,6 @@ from quorate.resource_host.lifecycle.context import LOG_RATE_LIMIT, ContextHost,
 from quorate.resource_host.lifecycle.health_check import OUTAGE_RETRY_DELAY_S, PeriodicHealthCheck
 from quorate.resource_host.lifecycle.program_reports import ProgramStatusTracker
 from quorate.resource_host.lifecycle.replica import ReplicaRunner
-from quorate.resource_host.lifecycle.start_retry import start_with_retry
 from quorate.resource_host.lifecycle.terminator import Terminator
 from quorate.resource_host.lifecycle.type_calls import INFINITE_TIMEOUT_S, ResourceTypeCaller
 from quorate.resource_host.outages import OutageDetector
@@ -36,13 +36,14 @@ from quorate.runtime.clock import boot_time_s, running_time_s, total_frozen_s
 from quorate.runtime.disk_executor import DiskExecutor
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
-from quorate.sdk.facilities import FacilityError, HoldRefused
+from quorate.sdk.facilities import SHORT_FAULT_MS, FacilityError, HoldRefused
 from quorate.sdk.replicated_type import Promotion, Replica, ReplicatedType
 from quorate.sdk.resource_type import (
     CannotComeOnlineAnywhere,
     CannotComeOnlineHere,
     Json,
     LogLevel,
+    MissingForNow,
     ResourceFailed,
     ResourceProblem,
     ResourceType,
@@ -66,6 +67,7 @@ PROBE_INSTANCE_ID_SUFFIX: Final = "~"
 Notification = tuple[str, Callable[[], Coroutine[Any, Any, None]]]
 """The name of a notification, for logs and timeouts, and the callback that delivers it."""
 DISK_TIMEOUT_S: Final = 30.0
+RETRY_DELAY_S: Final = 0.2
 
 
 class ResourceHost(ContextHost, Protocol):
@@ -626,3 +628,18 @@ class _PathSafetyChecker:
         """Raise CannotComeOnlineHere if an unprivileged user of this node can modify a path in the properties."""
         if refusal := await unsafe_path_error(self._definitions, values, USES_CHECKED_BEFORE_START, self._disk):
             raise CannotComeOnlineHere(refusal)
+
+
+# Retry the start of a resource while something that it needs is temporarily missing (decision 0217).
+async def start_with_retry(start: Callable[[], Awaitable[None]], report: Callable[[str, int], None]) -> None:
+    """Retry `start` while it raises MissingForNow. After `SHORT_FAULT_MS`, propagate the error."""
+    clock = asyncio.get_running_loop()
+    deadline_s = clock.time() + SHORT_FAULT_MS / 1000
+    for attempt in itertools.count():
+        try:
+            return await start()
+        except MissingForNow as problem:
+            if clock.time() >= deadline_s:
+                raise
+            report(f"waiting: {problem}", attempt)
+        await asyncio.sleep(min(RETRY_DELAY_S, deadline_s - clock.time()))
