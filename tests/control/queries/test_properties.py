@@ -26,7 +26,7 @@ from quorate.model.common_properties import (
     find_common_property,
     to_property_values,
 )
-from quorate.model.common_properties.unsupported import unsupported_reason
+from pages.unsupported_properties import unsupported_reason
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyKind, PropertyValue
 from quorate.schema.changes import PropertyChange
@@ -191,9 +191,9 @@ async def test_read_only_property_cannot_be_set_under_any_of_its_names(world: No
 async def test_all_errors_in_properties_are_reported_together_and_nothing_changes(
     world: NodeInMemory, kind: str
 ) -> None:
-    given: dict[str, PropertyValue] = {"Colour": 1, "AdminExtensions": "x", "Id": "y", "Description": 5}
+    given: dict[str, PropertyValue] = {"Colour": 1, "Id": "y", "Description": 5}
     assert await refused(world, kind, {**given, "description": "both names"}) == [
-        "property_given_twice", "property_kind", "property_not_offered", "property_read_only", "property_unknown",
+        "property_given_twice", "property_kind", "property_read_only", "property_unknown",
     ]  # fmt: skip
 
 

@@ -11,7 +11,6 @@ from typing import Any
 
 from quorate.model.base import Value
 from quorate.model.common_properties.builders import PropertySchema
-from quorate.model.common_properties.unsupported import unsupported_reason
 from quorate.model.old_names import current_property_name
 from quorate.model.problems import Problem, error, quote_name, suggest_name
 from quorate.model.resources.properties import (
@@ -67,9 +66,6 @@ def _not_settable(kind: PropertySchema, name: str, where: str) -> Problem:
     shown = find_common_property(kind.read_only, name)
     if shown is not None:
         return error("property_read_only", where=where, property=shown.name, words=shown.words)
-    reason = unsupported_reason(kind.name, name)
-    if reason:
-        return error("property_not_offered", where=where, property=name, reason=reason)
     similar = suggest_name(name, [d.name for d in kind.settable])
     if name.casefold().replace("-", "_") in {"maintenance", "maintenance_mode"} and kind.name in _WITH_MAINTENANCE:
         similar = f"the command quorate {kind.name} maintenance"

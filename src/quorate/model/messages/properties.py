@@ -150,11 +150,6 @@ PROBLEMS: Final[Messages] = {
         cause="The value has another type than the property.",
         remedy="give {kind}",
     ),
-    "property_not_offered": Message(
-        "property {property} exists in Windows Server Failover Clustering, but not in Quorate: {reason}",
-        cause="The property does not make sense in Quorate, is missing, or another setting does the same.",
-        remedy="remove the property from the request; see docs/reference/properties.md",
-    ),
     "property_range": Message(
         "{property} must be {bounds}, not {value}",
         cause="The number is too small or too large for this property.",
@@ -178,7 +173,7 @@ PROBLEMS: Final[Messages] = {
     "property_unknown": Message(
         "common property {property} does not exist",
         cause="Common properties are those that every object of a kind has. The properties of a resource type are set "
-        "separately.",
+        "separately. docs/reference/properties.md says what replaces each property of a Windows failover cluster.",
         remedy="list all properties: quorate config show {kind}",
     ),
     "property_too_long": Message(
