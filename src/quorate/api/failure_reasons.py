@@ -152,12 +152,7 @@ def _unmovable_group_problem(view: ClusterView, group: str, node: int) -> Proble
     against = "; ".join(format_reason(view, reason) for reason in found)
     steps = "; or ".join(steps_to_make_nodes_eligible(placement_state, spec, found)) or _explain_command(spec.name)
     return error(
-        "group_cannot_leave",
-        where=spec.name,
-        group=spec.name,
-        node=node_name(view, node),
-        reasons=against,
-        steps=steps,
+        "group_cannot_leave", where=spec.name, group=spec.name, node=node_name(view, node), reasons=against, steps=steps
     )
 
 

@@ -104,8 +104,7 @@ def check_query(given: Mapping[str, str], known: Collection[str]) -> None:
     Values are validated here because not every request reads all its parameters. A preview, for example, never waits.
     """
     problems = to_capped_problems(
-        [name for name in given if name not in known],
-        lambda name: unknown_value_error("parameter", name, known, name),
+        [name for name in given if name not in known], lambda name: unknown_value_error("parameter", name, known, name)
     )
     for name in (name for name in given if name in known):
         try:

@@ -459,11 +459,7 @@ _SINGLE_ROUTES: Final = (
     Route("POST", "/v1/validation/joining", Role.ADMINISTRATOR, validation_handlers.validate_joining_machines),
     Route("GET", "/v1/nodes/{name}/facts", Role.VIEWER, validation_handlers.get_machine_facts, runs_on_named_node=True),
     Route(
-        "POST",
-        "/v1/nodes/{name}/probes",
-        Role.ADMINISTRATOR,
-        validation_handlers.send_probes,
-        runs_on_named_node=True,
+        "POST", "/v1/nodes/{name}/probes", Role.ADMINISTRATOR, validation_handlers.send_probes, runs_on_named_node=True
     ),
     _read_route("/v1/paths", node_handlers.list_paths),
     Route("GET", "/v1/nodes/{name}/paths", Role.VIEWER, node_handlers.list_node_paths, runs_on_named_node=True),

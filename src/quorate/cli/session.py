@@ -198,12 +198,7 @@ _ENDPOINT = click.option(
     metavar="URL",
     help="Connect to this node, such as https://ADDRESS:7400. Default: this machine, or the saved context.",
 )
-_REASON = click.option(
-    "--reason",
-    default="",
-    metavar="TEXT",
-    help="Record this reason in the history.",
-)
+_REASON = click.option("--reason", default="", metavar="TEXT", help="Record this reason in the history.")
 _PREVIEW = click.option("--dry-run", "preview", is_flag=True, help="Only show what the command would do.")
 _WAIT = click.option("--wait", is_flag=True, help="Wait until the change has taken effect.")
 _TIMEOUT = click.option(

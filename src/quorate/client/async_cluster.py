@@ -22,15 +22,7 @@ from quorate.schema.groups import MoveRequest
 from quorate.schema.history import PastChange, PastChanges
 from quorate.schema.incidents import IncidentList, IncidentSummary
 from quorate.schema.nodes import DrainRequest
-from quorate.schema.objects import (
-    ClusterStatus,
-    GroupList,
-    GroupView,
-    NodeList,
-    NodeView,
-    ResourceList,
-    ResourceView,
-)
+from quorate.schema.objects import ClusterStatus, GroupList, GroupView, NodeList, NodeView, ResourceList, ResourceView
 from quorate.schema.previews import Preview
 
 V = TypeVar("V", bound=Value)
@@ -231,11 +223,7 @@ class AsyncCluster:
     # ---------------------------------------------------------------- every other route
 
     async def fetch(
-        self,
-        kind: type[V],
-        *path: str,
-        query: Mapping[str, str] | None = None,
-        timeout_s: float = RESPONSE_TIMEOUT_S,
+        self, kind: type[V], *path: str, query: Mapping[str, str] | None = None, timeout_s: float = RESPONSE_TIMEOUT_S
     ) -> V:
         """Send a GET request to any route, and return the response.
 

@@ -152,12 +152,7 @@ class Cluster:
     request = _blocking(AsyncCluster.request)
 
     def watch(
-        self,
-        *,
-        kinds: Collection[str] = (),
-        after: str = "",
-        idle_s: float | None = None,
-        reconnects: bool = True,
+        self, *, kinds: Collection[str] = (), after: str = "", idle_s: float | None = None, reconnects: bool = True
     ) -> Generator[Event]:
         """Yield events as they happen. `AsyncCluster.watch` describes the parameters.
 

@@ -101,10 +101,7 @@ def _pinned_ca(host: str, port: int, fingerprint: bytes) -> str:
     context.sslsocket_class = TlsSocket
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
-    with (
-        socket.create_connection((host, port), timeout=CONNECT_TIMEOUT_S) as raw,
-        context.wrap_socket(raw) as tls,
-    ):
+    with socket.create_connection((host, port), timeout=CONNECT_TIMEOUT_S) as raw, context.wrap_socket(raw) as tls:
         chain = _server_chain(tls)
     for certificate in chain:
         if hashlib.sha256(certificate).digest() == fingerprint:

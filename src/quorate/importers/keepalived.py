@@ -32,7 +32,7 @@ VRRP_VALUE_KEYWORDS: Final = {
 }
 """Single-value statements that concern only keepalived's protocol. Quorate's nodes have their own."""
 VRRP_FLAG_KEYWORDS: Final = {
-    *("vmac_xmit_base", "accept", "native_ipv6", "vrrp_skip_check_adv_addr", "enable_script_security"),
+    *("vmac_xmit_base", "accept", "native_ipv6", "vrrp_skip_check_adv_addr", "enable_script_security")
 }
 FAILBACK_SETTINGS: Final = ("auto_failback_type", "failback_stable_s")
 ROUTE_RESOURCE_TYPE: Final = "ocf:heartbeat:Route"

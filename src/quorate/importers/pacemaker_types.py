@@ -57,8 +57,7 @@ class AgentConversion(LocalValue):
 
 
 IP_ADDRESS_CONVERSION: Final = AgentConversion(
-    "ip_address",
-    {"ip": "address", "ipv6addr": "address", "nic": "network", "cidr_netmask": "prefix_length"},
+    "ip_address", {"ip": "address", "ipv6addr": "address", "nic": "network", "cidr_netmask": "prefix_length"}
 )
 ROUTED_ADDRESS_CONVERSION: Final = AgentConversion(
     "ip_address", {"ip": "address"}, {"nic": ("lo",), "cidr_netmask": ("32", "128")}, {"mode": "routed"}

@@ -114,10 +114,7 @@ _DISK: Final = (
         "replicated",
         "Kind of disk",
         "a replicated disk is formatted at its first start, and only its two nodes can run the service",
-        values=(
-            ("", "shared: all nodes reach the same disk"),
-            ("yes", "replicated: two nodes have one each"),
-        ),
+        values=(("", "shared: all nodes reach the same disk"), ("yes", "replicated: two nodes have one each")),
         is_optional=True,
         option="--replicated",
     ),

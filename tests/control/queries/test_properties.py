@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from in_memory.commands_run import make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
+from pages.unsupported_properties import unsupported_reason
 
 from quorate.control.cluster import networks
 from quorate.control.cluster import properties as cluster
@@ -26,7 +27,6 @@ from quorate.model.common_properties import (
     find_common_property,
     to_property_values,
 )
-from pages.unsupported_properties import unsupported_reason
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyKind, PropertyValue
 from quorate.schema.changes import PropertyChange

@@ -9,8 +9,9 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from quorate.model.common_properties import PROPERTY_SCHEMAS
 from pages.unsupported_properties import UNSUPPORTED
+
+from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, format_property_value
 from quorate.model.resources.resource_type import NEVER_MS
 

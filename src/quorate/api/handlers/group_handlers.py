@@ -51,12 +51,7 @@ async def start_group(call: ApiCall[NoInput]) -> ChangeResponse:
     if to is None:
         return await call.run_change(
             lambda view, change_context: groups.start_group(
-                view,
-                call.name,
-                change_context,
-                ignore_locked=ignore,
-                ignore_start_order=now,
-                accept_loss=accept_loss,
+                view, call.name, change_context, ignore_locked=ignore, ignore_start_order=now, accept_loss=accept_loss
             ),
             lambda _, done: wait.until_group_online(done.id),
             steady=True,

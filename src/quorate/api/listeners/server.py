@@ -23,12 +23,7 @@ from uvicorn.server import ServerState
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.identity import AuthenticatingProtocol, TlsPaths, server_tls_context
-from quorate.api.listeners.unauthenticated import (
-    UnauthenticatedConnections,
-    serve_tls,
-    stop_listening,
-    tcp_listener,
-)
+from quorate.api.listeners.unauthenticated import UnauthenticatedConnections, serve_tls, stop_listening, tcp_listener
 from quorate.control.events.stream import EventContext
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error

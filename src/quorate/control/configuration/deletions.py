@@ -68,11 +68,7 @@ def _folded(names: Iterable[str]) -> set[str]:
 
 
 def _delete(
-    commands: ApplyCommandRunner,
-    path: str,
-    key: str,
-    command: Callable[..., Transaction[ChangeResult]],
-    own: str,
+    commands: ApplyCommandRunner, path: str, key: str, command: Callable[..., Transaction[ChangeResult]], own: str
 ) -> None:
     if not commands.run(path, command, own):
         commands.undeletable.append(key)

@@ -73,10 +73,7 @@ def move_to_group(
         own = {resource: state for resource, state in source_intent.own_states.items() if resource not in moved_ids}
         fail = {resource: request for resource, request in source_intent.fail.items() if resource not in moved_ids}
         rest = replace(
-            source_intent,
-            own_states=own,
-            fail=fail,
-            resource_maintenance=maintenance_except(source_intent, *moved_ids),
+            source_intent, own_states=own, fail=fail, resource_maintenance=maintenance_except(source_intent, *moved_ids)
         )
         writes.append(put(keys.INTENT_GROUP + source.id, rest))
     if target_intent.persistent_state:

@@ -54,11 +54,7 @@ from quorate.schema.changes import RenameRequest
 
 
 def start_resource(
-    view: ClusterView,
-    name: str,
-    change_context: ChangeContext,
-    *,
-    ignore_locked: bool = False,
+    view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Transaction[ChangeResult]:
     """Start a resource and the offline resources that it depends on, but no others (behaviours 03 §5)."""
     spec = find_or_refuse(find_resource, view, name)

@@ -194,10 +194,7 @@ def create_resource(
         raise Refused(problems)
     change = Transaction(
         guards=(guard_group(view, group.id), unchanged_guard(keys.SPEC_RESOURCE + spec.id, None)),
-        writes=(
-            put(keys.SPEC_RESOURCE + spec.id, spec),
-            put(keys.SPEC_GROUP + group.id, group),
-        ),
+        writes=(put(keys.SPEC_RESOURCE + spec.id, spec), put(keys.SPEC_GROUP + group.id, group)),
         result=ChangeResult(id=spec.id, name=view.resource_name(spec), warnings=tuple(problems)),
     )
     if registered := view.registered_types.get(spec.type):  # prevents a concurrent removal or replacement of the type

@@ -25,10 +25,7 @@ from quorate.schema.groups import MaintenanceRequest
 
 
 def set_resource_maintenance(
-    view: ClusterView,
-    name: str,
-    request: MaintenanceRequest,
-    change_context: ChangeContext,
+    view: ClusterView, name: str, request: MaintenanceRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Start, extend or end the maintenance of a resource. Raises Refused with every problem."""
     problems = validate_maintenance_request(request, change_context)

@@ -9,11 +9,7 @@ from collections.abc import Callable, Mapping
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.group_state import assignment_of, resource_status
-from quorate.control.execution.lookup import (
-    find_group_or_instance,
-    find_instance_resource,
-    find_or_refuse,
-)
+from quorate.control.execution.lookup import find_group_or_instance, find_instance_resource, find_or_refuse
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.clone_instances import require_single_instance
 from quorate.control.groups.group import owner_problems, start_group

@@ -29,11 +29,7 @@ The size of a transaction is limited, and a lack of capacity endangers no data."
 
 
 def change_resource_spec(
-    view: ClusterView,
-    changed: ResourceSpec,
-    *,
-    writes: tuple[Write, ...] = (),
-    warnings: tuple[Problem, ...] = (),
+    view: ClusterView, changed: ResourceSpec, *, writes: tuple[Write, ...] = (), warnings: tuple[Problem, ...] = ()
 ) -> Transaction[ChangeResult]:
     """Build the transaction that writes a resource's new spec, and the additional writes.
 

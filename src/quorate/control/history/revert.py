@@ -17,13 +17,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import execute
-from quorate.control.execution.specs import (
-    cached_spec_dict,
-    changed_fields,
-    flatten_spec,
-    spec_class_of,
-    spec_name,
-)
+from quorate.control.execution.specs import cached_spec_dict, changed_fields, flatten_spec, spec_class_of, spec_name
 from quorate.control.history.past_changes import ChangeHistory, RecordedChange, read_history
 from quorate.control.history.revert_commands import RevertTarget, revert_commands
 from quorate.core.view.cluster_view import ClusterView
@@ -50,12 +44,7 @@ async def revert_change(
 
 
 def build_revert(
-    view: ClusterView,
-    history: ChangeHistory,
-    past: RecordedChange,
-    change_context: ChangeContext,
-    *,
-    force: bool,
+    view: ClusterView, history: ChangeHistory, past: RecordedChange, change_context: ChangeContext, *, force: bool
 ) -> Transaction[ChangeResult]:
     """Build the transaction that reverts the change `past`. Raises Refused if that is not possible."""
     record = past.record

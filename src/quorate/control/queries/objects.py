@@ -22,11 +22,7 @@ from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.execution.read_context import ReadContext, TypedReadContext, cache_freshness, format_rfc3339
 from quorate.control.groups.group_sets import group_or_set_name
 from quorate.control.groups.resource_definition import type_defaults
-from quorate.control.queries.failures import (
-    failure_counts,
-    resource_flags,
-    sum_of_failures,
-)
+from quorate.control.queries.failures import failure_counts, resource_flags, sum_of_failures
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.health_check import describe_check_state
@@ -257,11 +253,7 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
         resources=resources,
         replication=view_replicas(view, group),
         instances=view_instances(view, group),
-        properties={
-            **values,
-            "required_proof": required_proof_level(view, group),
-            "preferred_owners": list(preferred),
-        },
+        properties={**values, "required_proof": required_proof_level(view, group), "preferred_owners": list(preferred)},
         depends_on=format_dependency(spec.depends_on, lambda entry: group_or_set_name(view, entry)),
         settings=_view_settings(GROUP_PROPERTIES, values, with_defaults=with_defaults),
     )

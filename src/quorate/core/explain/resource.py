@@ -20,13 +20,7 @@ from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.maintenance import ResourceMaintenance
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.model.resources.workload import (
-    Assignment,
-    GroupStatus,
-    ResourceSpec,
-    ResourceStatus,
-    should_be_online,
-)
+from quorate.model.resources.workload import Assignment, GroupStatus, ResourceSpec, ResourceStatus, should_be_online
 from quorate.model.text.formatting import format_repeat_count, format_time_span, pluralize
 
 

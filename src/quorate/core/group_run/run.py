@@ -281,11 +281,7 @@ class GroupController:
                     assert_never(command)
 
     def _apply_assignment(
-        self,
-        assignment: Assignment,
-        members: Mapping[str, ResourceSpec],
-        intent: GroupIntent,
-        unknown: frozenset[str],
+        self, assignment: Assignment, members: Mapping[str, ResourceSpec], intent: GroupIntent, unknown: frozenset[str]
     ) -> None:
         previous, self._incarnation = self._incarnation, assignment.incarnation
         for run in self.resources.values() if previous not in {"", assignment.incarnation} else ():

@@ -60,13 +60,7 @@ def apply_key_write(
 
 
 def apply_attribute_write(
-    data: GroupData,
-    key: str,
-    value: str | None,
-    *,
-    incarnation: str,
-    incarnations: Collection[str],
-    request: str,
+    data: GroupData, key: str, value: str | None, *, incarnation: str, incarnations: Collection[str], request: str
 ) -> GroupData | Problem:
     """Return a group's shared data with a node attribute set, or a `Problem` if a size limit is exceeded.
 

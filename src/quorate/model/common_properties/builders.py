@@ -7,13 +7,7 @@ from typing import Final, Literal, get_args, get_origin
 
 from quorate.model.base import LocalValue, Value, field_types_and_defaults
 from quorate.model.resources.path_use import PathUse
-from quorate.model.resources.properties import (
-    ApplyTime,
-    PropertyDefinition,
-    PropertyForm,
-    PropertyKind,
-    PropertyValue,
-)
+from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
 
 

@@ -13,10 +13,7 @@ from quorate.model.messages.message import Message, Messages
 MANUAL_CHANGE_REMEDY: Final = "`quorate history list` shows who made the change, when and why."
 
 EVENTS: Final[Messages] = {
-    "cluster_changed": Message(
-        "cluster {name} was changed: {fields:PROPERTIES}",
-        cause=MANUAL_CHANGE_REMEDY,
-    ),
+    "cluster_changed": Message("cluster {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
     "cluster_renamed": Message("cluster {previous} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
     "coordinator_changed": Message(
         "{name!n} is the coordinator now (epoch {epoch:NUMBER})",
@@ -35,8 +32,7 @@ EVENTS: Final[Messages] = {
     "resource_type_created": Message("resource type {name} was registered", cause=MANUAL_CHANGE_REMEDY),
     "resource_type_deleted": Message("resource type {name} was unregistered", cause=MANUAL_CHANGE_REMEDY),
     "alert_receiver_changed": Message(
-        "alert receiver {name} was changed: {fields:PROPERTIES}",
-        cause=MANUAL_CHANGE_REMEDY,
+        "alert receiver {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY
     ),
     "alert_receiver_created": Message("alert receiver {name} was created", cause=MANUAL_CHANGE_REMEDY),
     "alert_receiver_deleted": Message("alert receiver {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
@@ -44,20 +40,14 @@ EVENTS: Final[Messages] = {
     "check_created": Message("check {name} was created", cause=MANUAL_CHANGE_REMEDY),
     "check_deleted": Message("check {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
     "fault_domains_changed": Message("the fault domains were changed", cause=MANUAL_CHANGE_REMEDY),
-    "fence_device_changed": Message(
-        "fence device {name} was changed: {fields:PROPERTIES}",
-        cause=MANUAL_CHANGE_REMEDY,
-    ),
+    "fence_device_changed": Message("fence device {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
     "fence_device_created": Message("fence device {name} was created", cause=MANUAL_CHANGE_REMEDY),
     "fence_device_deleted": Message("fence device {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
     "group_assigned": Message(
         "group {name} is assigned to {owner!n}: {cause}",
         cause="The node is the owner of the group now, and starts the group if the group should be online.",
     ),
-    "group_changed": Message(
-        "group {name} was changed: {fields:PROPERTIES}",
-        cause=MANUAL_CHANGE_REMEDY,
-    ),
+    "group_changed": Message("group {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
     "group_created": Message("group {name} was created", cause=MANUAL_CHANGE_REMEDY),
     "group_deleted": Message("group {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
     "group_leaving": Message(
@@ -71,8 +61,7 @@ EVENTS: Final[Messages] = {
         "what failed, where the groups are now, and how long the failover took.",
     ),
     "interface_state": Message(
-        "interface {name} is {state} on network {network}",
-        cause="The state of a network interface has changed.",
+        "interface {name} is {state} on network {network}", cause="The state of a network interface has changed."
     ),
     "interface_state.no_link": Message(
         "interface {name} is {state} on network {network}: it has no link",
@@ -83,8 +72,7 @@ EVENTS: Final[Messages] = {
         cause="Over this network, the interface receives no heartbeats from the nodes that the event names.",
     ),
     "membership_changed": Message(
-        "nodes that are up now: {members:NODES}",
-        cause="Nodes were admitted to the cluster, or left it.",
+        "nodes that are up now: {members:NODES}", cause="Nodes were admitted to the cluster, or left it."
     ),
     "moves_ended": Message(
         "{summary}",
@@ -98,10 +86,7 @@ EVENTS: Final[Messages] = {
     "network_property": Message(
         "network {name} was changed", cause="The properties or subnets of the network changed."
     ),
-    "network_property.name": Message(
-        "network {previous} was renamed to {name}",
-        cause="Somebody renamed the network.",
-    ),
+    "network_property.name": Message("network {previous} was renamed to {name}", cause="Somebody renamed the network."),
     "network_state.down": Message(
         "network {name} is down: no node reaches another node over it",
         cause="Heartbeats that nodes send over this network do not arrive.",
@@ -115,8 +100,7 @@ EVENTS: Final[Messages] = {
         cause="All nodes with an interface on this network are down.",
     ),
     "network_state.unknown": Message(
-        "network {name} is in an unknown state",
-        cause="No node has reported about this network yet.",
+        "network {name} is in an unknown state", cause="No node has reported about this network yet."
     ),
     "network_state.up": Message(
         "network {name} is up", cause="All nodes with an interface on the network reach each other over it."
@@ -173,10 +157,7 @@ EVENTS: Final[Messages] = {
         cause="The client has just begun to watch, or it was disconnected for so long that this node has deleted older "
         "events. Or another node responds now, or the daemon of the node restarted.",
     ),
-    "resource_changed": Message(
-        "resource {name} was changed: {fields:PROPERTIES}",
-        cause=MANUAL_CHANGE_REMEDY,
-    ),
+    "resource_changed": Message("resource {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
     "resource_created": Message("resource {name} was created", cause=MANUAL_CHANGE_REMEDY),
     "resource_deleted": Message("resource {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
     "resource_locked": Message(
@@ -191,10 +172,7 @@ EVENTS: Final[Messages] = {
         "resource {name} is not in maintenance any more",
         cause="Somebody ended the maintenance of the resource, its time is over, or the resource went offline.",
     ),
-    "resource_regrouped": Message(
-        "resource {name} was moved to group {group}",
-        cause=MANUAL_CHANGE_REMEDY,
-    ),
+    "resource_regrouped": Message("resource {name} was moved to group {group}", cause=MANUAL_CHANGE_REMEDY),
     "resource_renamed": Message("resource {previous} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
     "resource_state": Message(
         "resource {name} is {state} on {owner!n}{detail:[: DETAIL]}",
@@ -208,10 +186,7 @@ EVENTS: Final[Messages] = {
         cause="Another program had started the resource. The property `already_running_action` of the resource "
         "decides what the cluster does.",
     ),
-    "set_changed": Message(
-        "group set {name} was changed: {fields:PROPERTIES}",
-        cause=MANUAL_CHANGE_REMEDY,
-    ),
+    "set_changed": Message("group set {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
     "set_created": Message("group set {name} was created", cause=MANUAL_CHANGE_REMEDY),
     "set_deleted": Message("group set {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
     "set_renamed": Message("group set {previous} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
@@ -231,8 +206,7 @@ TIMELINE_ENTRIES: Final[Messages] = {
     ),
     "failed": Message("resource {resource} fails", cause="The incident began when this resource failed."),
     "failed_again": Message(
-        "cannot run group {group} either",
-        cause="A resource of the group failed on the next owner, too.",
+        "cannot run group {group} either", cause="A resource of the group failed on the next owner, too."
     ),
     "gave_up": Message(
         "cannot run group {group} any more: {reason}",

@@ -124,8 +124,7 @@ REASONS: Final[Messages] = {
         cause="Somebody resumed the node, and requested that the groups from before the drain return to it.",
     ),
     "drain_target": Message(
-        "{node} is the target of the drain",
-        cause="The request to drain the previous owner named this node.",
+        "{node} is the target of the drain", cause="The request to drain the previous owner named this node."
     ),
     "excluded_this_round": Message(
         "{node} is the node that the group leaves",
@@ -137,8 +136,7 @@ REASONS: Final[Messages] = {
         "the list names the obstacle.",
     ),
     "failback_one_by_one": Message(
-        "another group is returning to {node} now",
-        cause="Groups return to a node one after the other.",
+        "another group is returning to {node} now", cause="Groups return to a node one after the other."
     ),
     "failback_stable": Message(
         "the group returns to {node} after that node has been up for {detail:NUMBER} s",
@@ -213,8 +211,7 @@ REASONS: Final[Messages] = {
         cause="The properties of the group prefer no node, so the groups are spread evenly.",
     ),
     "move_cancelled": Message(
-        "{subject:USER} cancelled the move",
-        cause="The group stays on its node, or starts there again.",
+        "{subject:USER} cancelled the move", cause="The group stays on its node, or starts there again."
     ),
     "move_queued": Message(
         "the requested move{to:[ to NODE]} waits until it is possible",
@@ -234,8 +231,7 @@ REASONS: Final[Messages] = {
         cause="The group does not return to this preferred owner by itself, so that the move is not undone.",
     ),
     "named_by_request": Message(
-        "the request for the move names {node}",
-        cause="Somebody chose the target of the move.",
+        "the request for the move names {node}", cause="Somebody chose the target of the move."
     ),
     "nearby": Message(
         "the {subject:PLACE} of {node} has {others:NUMBER other groups} of the same class",
@@ -251,35 +247,25 @@ REASONS: Final[Messages] = {
         cause="The group has `preferred_owners`, and runs on another node only if no preferred owner can take "
         "the group.",
     ),
-    "node_down": Message(
-        "{node} is down",
-        cause="A node that is down takes no groups.",
-    ),
+    "node_down": Message("{node} is down", cause="A node that is down takes no groups."),
     "node_draining": Message(
-        "{node} is drained",
-        cause="All groups leave the node, and it takes no groups until it is resumed.",
+        "{node} is drained", cause="All groups leave the node, and it takes no groups until it is resumed."
     ),
     "node_evicted_soon": Message(
-        "{node} is being evicted",
-        cause="All groups leave the node. Then the cluster removes the node permanently.",
+        "{node} is being evicted", cause="All groups leave the node. Then the cluster removes the node permanently."
     ),
     "node_in_maintenance": Message(
-        "{node} is in maintenance, set by {detail:USER}",
-        cause="The node takes no groups until the maintenance ends.",
+        "{node} is in maintenance, set by {detail:USER}", cause="The node takes no groups until the maintenance ends."
     ),
     "node_paused": Message(
-        "{node} is paused",
-        cause="The node takes no groups until it is resumed. Its current groups continue to run.",
+        "{node} is paused", cause="The node takes no groups until it is resumed. Its current groups continue to run."
     ),
     "node_quarantined": Message(
         "{node} is in quarantine (failures within an hour: {detail:NUMBER})",
         cause="The node failed too often (`quarantine_threshold`). It is not admitted until `quarantine_duration_s` "
         "has passed, unless the quorum or a group needs it.",
     ),
-    "node_stopping": Message(
-        "{node} is stopping",
-        cause="All groups leave the node before its daemon stops.",
-    ),
+    "node_stopping": Message("{node} is stopping", cause="All groups leave the node before its daemon stops."),
     "failed_longest_ago": Message(
         "the group has failed on every possible node, and on {node} the longest time ago",
         cause="A group that fails everywhere tries the nodes in turn, so that it finds one that was repaired.",
@@ -395,8 +381,7 @@ REASONS: Final[Messages] = {
         "changes before a replica has them, so that no replica is certain to have everything.",
     ),
     "not_wanted": Message(
-        "the group should not be online any more",
-        cause="The group was on hold, and somebody took it offline.",
+        "the group should not be online any more", cause="The group was on hold, and somebody took it offline."
     ),
     "nowhere_to_go": Message(
         "no other node can take the group",
@@ -452,8 +437,7 @@ REASONS: Final[Messages] = {
         cause="The group failed on the target of its move. It has replicas, or the request asked for this return.",
     ),
     "room_again": Message(
-        "{node} can take the group now",
-        cause="The group was on hold because no node could take it.",
+        "{node} can take the group now", cause="The group was on hold because no node could take it."
     ),
     "software_incompatible": Message(
         "the software of {node} is not compatible: {detail}",
@@ -538,8 +522,7 @@ REASONS: Final[Messages] = {
         cause="The group has the property `sticky`, so it prefers its last owner.",
     ),
     "was_here": Message(
-        "the group was last on {node}",
-        cause="The group has the property `sticky`, so it prefers its last owner.",
+        "the group was last on {node}", cause="The group has the property `sticky`, so it prefers its last owner."
     ),
 }
 """The messages for the reasons in assignments, refusals and explanations (`Reason.code`)."""
@@ -581,10 +564,7 @@ ASSIGNMENT_CAUSES: Final[Messages] = {
         "instance that it needs does not work on its node any more.",
     ),
     "moved": Message("somebody asked for it", cause="A person moved the group, or brought it online, with a command."),
-    "node_lost": Message(
-        "the previous owner failed",
-        cause="The owner has left the cluster, or it restarted.",
-    ),
+    "node_lost": Message("the previous owner failed", cause="The owner has left the cluster, or it restarted."),
     "preempted": Message(
         "a group with a higher priority needs the capacity",
         cause="The preempted group is on hold until a node can take it.",
@@ -593,10 +573,7 @@ ASSIGNMENT_CAUSES: Final[Messages] = {
         "the reason for the hold is over",
         cause="A node can take the group again, or somebody brought the group online or offline.",
     ),
-    "resource_failed": Message(
-        "a resource failed",
-        cause="The resource had no restarts left on the previous owner.",
-    ),
+    "resource_failed": Message("a resource failed", cause="The resource had no restarts left on the previous owner."),
     "returned": Message(
         "the group did not come online after its move",
         cause="The request for the move was to return the group to its previous owner if the group does not come "
@@ -607,10 +584,7 @@ ASSIGNMENT_CAUSES: Final[Messages] = {
 
 STOP_PROOFS: Final[Messages] = {
     "": Message("no proof is recorded", cause="The record of the node does not say how it left the cluster."),
-    "confirmed": Message(
-        "an operator confirmed that it is off",
-        cause="Somebody used `quorate node confirm-off`.",
-    ),
+    "confirmed": Message("an operator confirmed that it is off", cause="Somebody used `quorate node confirm-off`."),
     "ended": Message(
         "its sentinel confirmed that all its resources stopped",
         cause="The daemon failed or had to leave the cluster, and the sentinel of the node was still running.",

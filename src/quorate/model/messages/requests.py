@@ -325,9 +325,7 @@ PROBLEMS: Final[Messages] = {
         remedy="read the names again: GET /v1/nodes/NODE/machine",
     ),
     "answer_missing": Message(
-        "this field is empty",
-        cause="The console needs an answer to this question.",
-        remedy="fill it in",
+        "this field is empty", cause="The console needs an answer to this question.", remedy="fill it in"
     ),
     "field_form": Message(
         "{text} is not a value for this field",

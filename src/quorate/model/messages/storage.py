@@ -77,9 +77,7 @@ PROBLEMS: Final[Messages] = {
         remedy="correct the line that the error message names",
     ),
     "light_credentials_not_utf8": Message(
-        "{file} is not encoded in UTF-8",
-        cause="TOML files always have this encoding.",
-        remedy="save the file as UTF-8",
+        "{file} is not encoded in UTF-8", cause="TOML files always have this encoding.", remedy="save the file as UTF-8"
     ),
     "light_credentials_open": Message(
         "other users can access {file} (mode {mode})",

@@ -138,9 +138,7 @@ class Daemon:
             peers=self._peers,
         )
         self._watcher = Watcher(
-            context,
-            decisions=decisions,
-            listeners=(reactions.on_change, self._background.on_change),
+            context, decisions=decisions, listeners=(reactions.on_change, self._background.on_change)
         )
         self._messages = SentinelDispatcher(
             context,

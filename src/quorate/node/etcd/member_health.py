@@ -266,10 +266,7 @@ class MemberHealthTask:
         if known is None and status == EtcdMemberStatus(node=status.node, incarnation=status.incarnation):
             return  # nothing to report, and no previous report to correct
         key = keys.node_status_key(self._node, "store")
-        guards: list[Guard] = [
-            KeyUnchanged(keys.member_key(self._node), member.revision),
-            unchanged_guard(key, known),
-        ]
+        guards: list[Guard] = [KeyUnchanged(keys.member_key(self._node), member.revision), unchanged_guard(key, known)]
         if fails:
             log.warning(
                 "database member", detail=f"this node's etcd member does not work: {detail or 'it does not respond'}"

@@ -215,10 +215,7 @@ class VoterTask:
         coordinator = self._context.view.authority.coordinator
         if coordinator is None:
             return
-        guards: list[Guard] = [
-            KeyUnchanged(keys.COORDINATOR, coordinator.revision),
-            unchanged_guard(key, known),
-        ]
+        guards: list[Guard] = [KeyUnchanged(keys.COORDINATOR, coordinator.revision), unchanged_guard(key, known)]
         await self._context.store.commit(guards, [Put(key, encode(value))])
 
 

@@ -31,13 +31,7 @@ from quorate.files.unit_permissions import allow_start, forbid_start, permission
 from quorate.node.hardening import log
 from quorate.node.sentinel.handles import HandleRegistry, close_and_reap, sort_for_termination
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.handles import (
-    AddressHandle,
-    CgroupHandle,
-    Handle,
-    ProcessHandle,
-    UnitHandle,
-)
+from quorate.wire.handles import AddressHandle, CgroupHandle, Handle, ProcessHandle, UnitHandle
 from quorate.wire.lease_page import LeaseWriter, address_lifetime_s
 
 FREEZE_LOG_PREFIX: Final = "the lease expired; frozen groups"

@@ -135,13 +135,7 @@ class ChildProcessTable:
         """Return the running and scheduled child processes, to be adopted after the sentinel's re-exec."""
         return tuple(
             ChildState(
-                child.name,
-                child.pid,
-                child.started_at,
-                child.essential,
-                child.stopping,
-                child.replaced,
-                child.argv,
+                child.name, child.pid, child.started_at, child.essential, child.stopping, child.replaced, child.argv
             )
             for child in self.table.values()
             if child.pid or not (child.stopping or child.replaced)

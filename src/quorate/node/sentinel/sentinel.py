@@ -128,13 +128,7 @@ class Sentinel:
         )
         self._drills = DrillRunner(self._handles_server.handles)
         self.loop = SentinelLoop(
-            self.node,
-            known.timings,
-            session=session,
-            boot_id=boot,
-            ended=ended,
-            paces=known.paces,
-            now=boot_time_s(),
+            self.node, known.timings, session=session, boot_id=boot, ended=ended, paces=known.paces, now=boot_time_s()
         )
         with contextlib.suppress(OSError, ValueError):  # missing at the first start; a corrupt file is ignored
             self.loop.exchange.seen_logs = seen_logs.decode(file_paths.seen_logs.read_bytes())

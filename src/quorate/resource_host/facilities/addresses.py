@@ -21,10 +21,7 @@ from functools import partial
 from typing import Final
 
 from quorate.adapters.kernel.address_probe import ANNOUNCE_SCHEDULE_S
-from quorate.adapters.kernel.interfaces import (
-    InterfaceAddress,
-    Link,
-)
+from quorate.adapters.kernel.interfaces import InterfaceAddress, Link
 from quorate.adapters.kernel.static_routes import StaticRoute
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.handles import HandlesClient

@@ -215,9 +215,7 @@ def _call_returned(resource: ResourceMachineState, problem: LifecycleState | Non
         case Phase.STOPPING:
             detail = problem.detail if problem else ""
             return _terminate(
-                resource,
-                LifecycleState(ReportedState.OFFLINE, f"killed, because it did not stop: {detail}"),
-                now_s,
+                resource, LifecycleState(ReportedState.OFFLINE, f"killed, because it did not stop: {detail}"), now_s
             )
         case Phase.TERMINATING:
             return _start_if_wanted(

@@ -39,11 +39,7 @@ from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.facilities import CallEnd, CannotStart, Program
-from quorate.sdk.resource_type import (
-    CannotComeOnlineAnywhere,
-    CannotComeOnlineHere,
-    ResourceFailed,
-)
+from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
 
 RUNNING_EXIT_CODES: Final = frozenset({0, 8, 190, 191})
 DEGRADED_EXIT_CODES: Final = frozenset({190, 191})

@@ -74,11 +74,7 @@ MANIFEST: Final = Manifest(
             words="true if clients may change functions; then a client can disturb a failover",
         ),
         PropertyDefinition(
-            name="user",
-            kind=PropertyKind.STRING,
-            form=PropertyForm.WORD,
-            default="redis",
-            words="user that runs Redis",
+            name="user", kind=PropertyKind.STRING, form=PropertyForm.WORD, default="redis", words="user that runs Redis"
         ),
     ),
 )

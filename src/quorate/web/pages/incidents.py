@@ -84,8 +84,4 @@ def _total_ms(durations: PhaseDurations) -> float:
 def _phases(durations: PhaseDurations) -> tuple[tuple[str, float, float], ...]:
     detected = float(durations.detect_ms)
     proved = detected + durations.fence_ms
-    return (
-        ("detect", 0.0, detected),
-        ("fence", detected, proved),
-        ("start", proved, _total_ms(durations)),
-    )
+    return (("detect", 0.0, detected), ("fence", detected, proved), ("start", proved, _total_ms(durations)))

@@ -224,11 +224,7 @@ def _change_card(summary: ClusterSummary, last: IncidentView | None) -> SummaryC
     if down := [node.name for node in summary.status.nodes if node.name in last.nodes and node.state == "down"]:
         more += f" {join_names(down)} {'is' if len(down) == 1 else 'are'} still down."
     return SummaryCard(
-        question,
-        StatusIndicator("down", f"{found.text}.", found.link),
-        more,
-        found.link,
-        "Read the report",
+        question, StatusIndicator("down", f"{found.text}.", found.link), more, found.link, "Read the report"
     )
 
 

@@ -117,9 +117,7 @@ def _start(session: Session, kind: str, target: str) -> NoReturn:
         with contextlib.suppress(ChangeFailed, NotFinished):
             change.wait(session.wait_s)
     session.finish(
-        change.response,
-        "the drill has succeeded",
-        "the drill begins; its result will be in: quorate drill list",
+        change.response, "the drill has succeeded", "the drill begins; its result will be in: quorate drill list"
     )
 
 

@@ -24,10 +24,7 @@ def check() -> None:
 
 def _check_options(function: Callable[..., None]) -> Callable[..., None]:
     times = {
-        (
-            "--recovery",
-            "recovery_ms",
-        ): "Time without a failure after which a failed check passes again. Default: 1min.",
+        ("--recovery", "recovery_ms"): "Time without a failure after which a failed check passes again. Default: 1min.",
         ("--check-timeout", "timeout_ms"): "Timeout of one attempt. Default: 2s.",
         ("--interval", "interval_ms"): "Interval between attempts. Default: 2s.",
     }
@@ -41,10 +38,7 @@ def _check_options(function: Callable[..., None]) -> Callable[..., None]:
         ),
         *(click.option(*n, metavar="TIME", type=QuantityType("ms"), help=h) for n, h in times.items()),
         click.option(
-            "--user",
-            callback=reject_empty,
-            metavar="USER",
-            help="System user that runs the commands of the check.",
+            "--user", callback=reject_empty, metavar="USER", help="System user that runs the commands of the check."
         ),
     ):
         function = option(function)

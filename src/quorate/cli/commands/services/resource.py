@@ -5,12 +5,7 @@ from __future__ import annotations
 import click
 
 from quorate.cli.property_commands import PropertyCommandGroup
-from quorate.cli.session import (
-    Session,
-    change_command,
-    ignore_locked_option,
-    read_command,
-)
+from quorate.cli.session import Session, change_command, ignore_locked_option, read_command
 from quorate.schema.objects import ResourceList, ResourceView
 from quorate.schema.resources import MoveResourceRequest
 

@@ -19,14 +19,7 @@ from quorate.cli.resource_settings import (
     property_lookup_for_type,
 )
 from quorate.cli.secret_files import secret_file_option
-from quorate.cli.session import (
-    Session,
-    change_command,
-    ignore_agent_option,
-    parse_pairs,
-    reject_empty,
-    split_names,
-)
+from quorate.cli.session import Session, change_command, ignore_agent_option, parse_pairs, reject_empty, split_names
 from quorate.model.problems import Problem
 from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE

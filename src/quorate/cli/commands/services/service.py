@@ -93,10 +93,7 @@ FIRST_START_TIMEOUT_S: Final = 120.0
     "--health-check", metavar="CHECK", callback=reject_empty, help="Probe, such as http://ADDRESS/ or tcp://ADDRESS:80."
 )
 @click.option(
-    "--instances",
-    metavar="NUMBER|all",
-    callback=reject_empty,
-    help="Run this many instances, each on its own node.",
+    "--instances", metavar="NUMBER|all", callback=reject_empty, help="Run this many instances, each on its own node."
 )
 @click.option("--disk", metavar="DEVICE", callback=reject_empty, help="Mount this disk first.")
 @click.option("--replicated", is_flag=True, help="Format --disk, and mirror it on two nodes.")

@@ -76,10 +76,7 @@ class LiveConfigManager:
         await self._logins.renew()
         login = self._logins.accepted if primary else None
         self.current = ReplicationConfig(
-            number=self.current.number + 1,
-            primary=primary,
-            login=login,
-            admits_clients=readers or primary is not None,
+            number=self.current.number + 1, primary=primary, login=login, admits_clients=readers or primary is not None
         )
         self._written = {}
         self._is_loaded, self.was_overridden = True, False  # loaded by the start that follows
