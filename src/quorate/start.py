@@ -74,6 +74,7 @@ def fetch_status_output(argv: list[str]) -> str:
 
 
 def _fetch(path: str, accepted: str) -> str:
+    """GET a path from the local daemon. Raise an exception if the response is incomplete or unexpected."""
     import socket
 
     root = os.environ.get("QUORATE_ROOT", "/")

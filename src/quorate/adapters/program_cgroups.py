@@ -210,5 +210,6 @@ def _recreate_group(group: Path) -> bool:
 
 
 def _count(events: Path, key: str) -> int:
+    """Read one counter from a file of `key number` lines. Raises OSError."""
     found = dict(line.split(maxsplit=1) for line in events.read_text().splitlines() if " " in line)
     return int(found.get(key, 0))

@@ -250,6 +250,7 @@ async def _limit_joins(request: Request, route: Route, join_slots: asyncio.Semap
 
 
 async def _check_preview(route: Route, call: ApiCall[Any], request: Request) -> None:
+    """Raise Refused if the change's effects now differ from the dry run whose digest is in `if_preview`."""
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
     except DryRunResult as previewed:
@@ -479,6 +480,7 @@ def _json_response(data: bytes, status: int) -> Response:
 # `Sec-Fetch-Site` header, which no page can forge. Other clients send neither header. TLS proves that the name in
 # `Host` belongs to this server.
 def _require_same_origin(request: Request) -> None:
+    """Raise Refused if this is a cross-site request from a browser."""
     own = f"{request.scope['scheme']}://{request.headers.get('host', '')}".casefold()
     origins = [origin for origin in request.headers.getlist("origin") if origin.casefold() != own]
     sites = [site for site in request.headers.getlist("sec-fetch-site") if site not in {"same-origin", "none"}]

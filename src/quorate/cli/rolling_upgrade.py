@@ -77,6 +77,7 @@ class RollingUpgrade(LocalValue):
         self.say(f"{node.name}: up again")
 
     def _upgrade_in_place(self, name: str) -> None:
+        """Raise Refused if the node keeps its previous version."""
         self.say(f"{name}: continues with the installed version; its groups run on")
         self.session.wait_s, began_s = self.timeout_s, time.monotonic()
         changed = self.session.change("POST", "nodes", name, "upgrade")
@@ -134,6 +135,7 @@ class RollingUpgrade(LocalValue):
         self.session.change("POST", "nodes", name, "resume", body=ResumeRequest())
 
     def _wait(self, name: str, what: str, condition: Callable[[], bool], why: Callable[[], str] = str) -> None:
+        """Raise Refused on timeout."""
         began_s = time.monotonic()
         while not _try(condition):
             if time.monotonic() > began_s + self.timeout_s:

@@ -78,6 +78,7 @@ def remove(group: Path) -> bool:
 
 
 def _wait(group: Path, key: str, value: str, timeout_s: float = WAIT_TIMEOUT_S) -> bool:
+    """Wait until `cgroup.events` reports `value` for `key`, or the cgroup is removed. Return False on timeout."""
     deadline_s = time.monotonic() + timeout_s
     with _ignore_removed(), (group / "cgroup.events").open("rb", buffering=0) as events:
         poller = select.poll()

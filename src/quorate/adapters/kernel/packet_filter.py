@@ -60,6 +60,7 @@ class _FilterTable:
             self._try_commit([rules.build_delete_table_message(self._table, family)])
 
     def _try_commit(self, entries: Iterable[rules.BatchMessage]) -> bool:
+        """Commit an nftables batch. Return False if the kernel reports ENOENT. Raises AddressGuardRefused."""
         try:
             self._commit(entries)
         except AddressGuardMissing:

@@ -172,6 +172,7 @@ class SharedDisk:
         return refused
 
     def _require_path(self) -> None:
+        """Raise the last error if every path has failed."""
         self._on_any(lambda _: None)
 
 

@@ -146,6 +146,7 @@ def _route_of(known: Iterable[BatchableRoute], request: ChangeRequest) -> tuple[
 
 
 def _require_roles(call: ApiCall[BatchRequest], routes: Iterable[BatchableRoute | None]) -> None:
+    """Raise Refused, listing each change that the caller may not make. Runs before any name lookup."""
     problems = list[Problem]()
     for number, route in enumerate(routes):
         try:

@@ -216,6 +216,7 @@ class _Simulation:
         self._write(records)
 
     def _admit_needed_nodes(self) -> bool:
+        """Admit the quarantined nodes that are now needed. Return True if there were any."""
         view, wall_s = self.view, self.decision_time.wall_s
         records: list[tuple[str, Value | None]] = []
         for node in quarantined_joining_nodes(view, wall_s):
@@ -228,6 +229,7 @@ class _Simulation:
         return bool(records)
 
     def _stop_empty_nodes(self) -> bool:
+        """Stop the nodes that are shutting down (behaviours 02 §7.4). Return True if there were any."""
         stopping_nodes = [node for node in sorted(self.view.authority.up()) if self.view.node_intent(node).stopping]
         self._stop_nodes(stopping_nodes, "released")
         return bool(stopping_nodes)

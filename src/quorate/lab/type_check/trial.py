@@ -278,6 +278,7 @@ class ConformanceTest:
         return resource
 
     async def _call(self, resource: ResourceType, method: str) -> object:
+        """Call a method of the type. Raise `RuleViolation` if it fails or times out."""
         function: Callable[[], Awaitable[object]] = getattr(resource, method)
         try:
             with abort_if_blocked(CALL_TIMEOUT_S + SETTLE_TIMEOUT_S):
@@ -364,6 +365,7 @@ def _describe(parts: list[MachineItem]) -> str:
 
 
 async def _until(holds: Callable[[], bool]) -> bool:
+    """Poll until the condition is true. Return False if it is still false after `SETTLE_TIMEOUT_S`."""
     deadline_s = time.monotonic() + SETTLE_TIMEOUT_S
     while not holds():
         if time.monotonic() > deadline_s:

@@ -110,6 +110,7 @@ class MemberRebuildTask:
         return len(digests) == 1
 
     async def _request_rebuild(self) -> bool:
+        """Run the equivalent of `quorate node rebuild-member` for this node. Return False if that fails."""
         # Import the command code lazily, in a thread, so that the daemon starts fast.
         await in_thread(importlib.import_module, "quorate.control.nodes.rebuild_member")
         from quorate.control.execution import executor

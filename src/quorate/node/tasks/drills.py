@@ -114,6 +114,7 @@ class DrillTask:
             log.info("drill", detail=f"drill {drill.id} has ended: {ending.state} {ending.why}".strip())
 
     async def _write(self, known: Versioned[Drill] | None, drill: Drill, intent: NodeIntent | None = None) -> bool:
+        """Write a drill's record, and optionally its node's desired state. Return False on a write conflict."""
         coordinator = self._view.authority.coordinator
         if coordinator is None:
             return False

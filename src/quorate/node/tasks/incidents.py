@@ -95,6 +95,7 @@ class IncidentTask:
                 self._context.measurements.moves += moves.total - previous
 
     async def _write_record(self, key: str, made: V, known: Versioned[V] | None, surplus: list[str]) -> bool:
+        """On the coordinator, replace the record `known` and delete the `surplus` keys. Return True on success."""
         coordinator = self._view.authority.coordinator
         if coordinator is None or not self._context.leads():
             return False

@@ -98,6 +98,7 @@ class NetworkTask:
             self._wake.set()
 
     async def _write(self) -> bool:
+        """Write changed interfaces and networks to the store. Return False if the write must be retried."""
         context, view = self._context, self._context.view
         guards, found = self._membership_guards(), list_links_and_addresses()
         if not guards or view.cluster is None:
@@ -139,6 +140,7 @@ class NetworkTask:
         return KeyUnchanged(keys.join_request_key(context.node), join.revision), unchanged_guard(key, me)
 
     async def _record(self, findings: DiscoveryResult) -> bool:
+        """On the coordinator, write the discovered networks and node addresses. Return False on a write conflict."""
         view = self._context.view
         coordinator = view.authority.coordinator
         if not findings or coordinator is None:

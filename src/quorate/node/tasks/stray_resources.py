@@ -50,6 +50,7 @@ class StrayResourceProbeTask:
             await asyncio.sleep(RETRY_INTERVAL_S)  # hundreds of groups can move at once, and a takeover comes first
 
     async def _search(self) -> bool:
+        """Run the OCF probes that are due. Return False if one could not run and must be retried."""
         context, before, is_complete = self._context, dict(self.found), True
         noted = await in_thread(resources_with_start_marker, context.file_paths.start_markers)
 

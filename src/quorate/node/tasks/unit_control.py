@@ -93,6 +93,7 @@ class UnitControlTask:
         return replace(reported, units=states, unusable=unusable, needs_stop=needs_stop)
 
     async def _stop(self, unit: str, form: UnitAnalysis) -> bool:
+        """Stop a unit that runs outside of the cluster. Return False if the stop has not finished yet."""
         is_first_attempt = unit not in self._stopping
         if is_first_attempt:
             log.info("unit control", detail=f"{unit} runs outside of the cluster; it is stopped here")

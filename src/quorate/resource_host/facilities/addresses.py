@@ -194,6 +194,7 @@ class VirtualIpManager(Addresses):
             self._watches[address] = replace(self._watches[address], routes=routes)
 
     def _restore_soon(self, address: ServiceAddress, why: str) -> bool:
+        """Start re-adding an address. Return False if the resource has not added it, or has lost it permanently."""
         if address in self._watches and address not in self._restorations:
             work = self._restore(address, self._watches[address], why)
             self._restorations[address] = start_task(work, f"restore {address.address}")
@@ -221,6 +222,7 @@ class VirtualIpManager(Addresses):
         self._on_wait(bool(self._restorations))
 
     async def _add_again(self, address: ServiceAddress, watch: _RestoreInfo) -> str:
+        """Re-add a virtual IP to the interface with the same name. Return "" on success, or else the error text."""
         name = address.interface_name
         try:
             link = next((link for link in self._address_table.links() if link.name == name), None)

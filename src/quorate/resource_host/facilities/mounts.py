@@ -284,6 +284,7 @@ class MountManager(Mounts):
         return mounts_of_source(path)
 
     async def _unmount(self, path: str) -> bool:
+        """Unmount the file system and its nested mounts. Return False if a mount is left."""
         try:
             problems = await in_thread(unmount_all, self._mounts(path))
         except OSError as problem:
@@ -471,6 +472,7 @@ async def _mount_via_staging(directory: int, files: tuple[int, ...], *args: str)
 
 
 async def _run(*argv: str, descriptors: tuple[int, ...] = ()) -> str:
+    """Run a program that inherits `descriptors`. Return "" on success, or else its output."""
     result = await ChildProgram(
         argv,
         timeout_s=MOUNT_COMMAND_TIMEOUT_S,

@@ -177,6 +177,7 @@ class ReplicaRunner:
                     await self._changed.wait()
 
     async def _execute(self, step: ReplicaStep) -> bool:
+        """Execute a replication command. Return False if it must be retried."""
         try:
             await self._calls.call(step.action, lambda: self._call(step))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything

@@ -171,6 +171,7 @@ class CloudAddress(ResourceType):
 
 
 async def _try_assign(provider: Provider) -> str:
+    """Try once to assign the address to this node. Return "" on success, or else the reason."""
     refusal = ""
     try:
         await provider.identify()

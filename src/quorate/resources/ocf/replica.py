@@ -179,6 +179,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
             await asyncio.sleep(MONITOR_INTERVAL_S if is_settled else UNSYNCED_MONITOR_INTERVAL_S)
 
     async def _notify_promotion(self, node: str) -> bool:
+        """Notify the agent of the new primary. Return False if `node` is not promoted yet."""
         self._roles = await self._query_roles()
         if self._roles.primary != node:
             return False

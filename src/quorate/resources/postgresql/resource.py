@@ -286,6 +286,7 @@ class Postgresql(ReplicatedType):
         self._is_standby, self._is_sealed, self._sealed_at = True, True, None
 
     async def _follow(self) -> bool:
+        """Follow the primary if this replica can catch up from it. Return False if that is not known yet."""
         if self._followed is not None:
             if not self._server.running:
                 raise ResourceFailed(f"the standby has exited: {await self._server.startup_error()}")

@@ -48,6 +48,7 @@ class DiskStandby(DiskReplica):
         return await self._follow()
 
     async def _follow(self) -> bool:
+        """Connect if no resync is needed. Return False if one is."""
         if self.device.is_misconfigured():
             await self.terminate()
         position, status = await self._own_position(), self.device.status()

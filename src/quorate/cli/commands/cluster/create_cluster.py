@@ -210,6 +210,7 @@ def _create_over_ssh(
 
 
 def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSettings) -> ClusterProposal:
+    """Validate the machines, and print the proposed nodes and networks. Raise Refused."""
     import asyncio
 
     from quorate.node.setup.create import option_problems

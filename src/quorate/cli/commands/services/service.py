@@ -176,6 +176,7 @@ def add(
 
 
 def _select_template(given: Mapping[str, str | bool]) -> tuple[ServiceTemplate, dict[str, str]]:
+    """Return the service template that the options select, and their values by field. Raise Refused."""
     chosen = [kind for kind in TEMPLATE_OPTIONS if f"--{kind}" in given]
     chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
     if len(chosen) != 1:

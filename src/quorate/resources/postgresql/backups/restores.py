@@ -241,6 +241,7 @@ def _spare_bytes(directories: Iterable[str]) -> dict[Path, int]:
 
 
 def _require_space(directories: Iterable[str], size_bytes: int) -> None:
+    """Raise ResourceFailed unless a database of this size fits into these directories."""
     spare = _spare_bytes(directories)
     if (free := max(0, sum(spare.values()))) < (needed := size_bytes * 11 // 10):
         raise ResourceFailed(
