@@ -45,7 +45,7 @@ pytest_plugins = [
     "needs",
     "real_nodes.logs_of_failed_tests",
     "real_nodes.shared_clusters",
-    "user_folders",
+    "user_directories",
 ]
 
 _WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
