@@ -39,9 +39,9 @@ def with_disks(text: str) -> str:
 @pytest.mark.parametrize(
     ("meta", "instances"), [("", "all"), ("clone-max=3", "all"), ("clone-max=2 interleave=true", 2)]
 )
-def test_clone_of_a_group_becomes_a_cloned_group(meta: str, copies: object) -> None:
+def test_clone_of_a_group_becomes_a_cloned_group(meta: str, instances: object) -> None:
     result = from_pacemaker(cib(clone("c", f'<group id="g">{primitive("a")}{primitive("b")}</group>', meta)))
-    assert (result.configuration.groups["c"].settings, result.codes) == ({"instances": copies}, set())
+    assert (result.configuration.groups["c"].settings, result.codes) == ({"instances": instances}, set())
     assert result.resources["b"].depends_on == "[a]"
 
 
@@ -55,7 +55,7 @@ def test_clone_of_a_group_becomes_a_cloned_group(meta: str, copies: object) -> N
         (AFTER.format("proxy", "a"), {}, {"group_order"}),
         (WITH.format("proxy", "a", "INFINITY"), {}, {"constraint_form"}),
         (WITH.format("a", "proxy", "-INFINITY"), {}, {"constraint_form"}),
-        (WITH.format("proxy", "local", "INFINITY") + AFTER.format("proxy", "local"), {"proxy": ["local"]}, {"circle"}),
+        (WITH.format("proxy", "local", "INFINITY") + AFTER.format("proxy", "local"), {"proxy": ["local"]}, {"cycle"}),
     ],
 )
 def test_only_constraints_about_the_local_instance_require_an_instance(

@@ -9,7 +9,7 @@ from typing import cast
 import pytest
 
 from quorate import resources
-from quorate.resource_host.lifecycle import start_retry
+from quorate.resource_host.lifecycle import instance
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resources import progress
 from quorate.sdk.resource_type import Context, MissingForNow
@@ -51,10 +51,10 @@ async def test_start_that_waits_for_the_same_thing_never_repeats_a_report(monkey
         if len(reports) < 3:
             raise MissingForNow("the disk")
 
-    monkeypatch.setattr(start_retry, "RETRY_DELAY_S", 0.0)
-    monkeypatch.setattr(start_retry, "SHORT_FAULT_MS", 3_600_000)
+    monkeypatch.setattr(instance, "RETRY_DELAY_S", 0.0)
+    monkeypatch.setattr(instance, "SHORT_FAULT_MS", 3_600_000)
     reports = Reports()
-    await start_retry.start_with_retry(start, reports.report_progress)
+    await instance.start_with_retry(start, reports.report_progress)
     assert len(set(reports)) == 3
 
 

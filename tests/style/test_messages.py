@@ -15,15 +15,14 @@ from pathlib import Path
 from typing import get_args
 
 import pytest
+from pages.messages_page import EVENTS_BY_CATEGORY, REASONS_BY_CATEGORY
 
 from quorate.core.view.reasons import reason_sentence
 from quorate.model.cluster.membership import StopProof
 from quorate.model.cluster.topology import NetworkState
 from quorate.model.messages.catalogue import (
-    EVENTS_BY_CATEGORY,
     HTTP_STATUS_PRECEDENCE,
     PROBLEMS_BY_AREA,
-    REASONS_BY_CATEGORY,
     get_message,
     http_status,
 )

@@ -10,10 +10,23 @@ import re
 import string
 import sys
 from pathlib import Path
+from typing import Final
 
-from quorate.model.messages.catalogue import EVENTS_BY_CATEGORY, PROBLEMS_BY_AREA, REASONS_BY_CATEGORY
+from quorate.model.messages import events, reasons
+from quorate.model.messages.catalogue import PROBLEMS_BY_AREA
 from quorate.model.messages.message import Message, Messages
 
+REASONS_BY_CATEGORY: Final[dict[str, Messages]] = {
+    "decisions": reasons.REASONS,
+    "causes of assignments": reasons.ASSIGNMENT_CAUSES,
+    "proofs that nothing runs on a lost node": reasons.STOP_PROOFS,
+}
+EVENTS_BY_CATEGORY: Final[dict[str, Messages]] = {
+    "changes": events.EVENTS,
+    "steps of incidents": events.TIMELINE_ENTRIES,
+}
+"""The messages for events. A code in `EVENTS` or `REASONS` may also be the code of an error or warning in
+`PROBLEMS_BY_AREA`."""
 PAGE = Path(__file__).resolve().parents[3] / "docs/reference/messages.md"
 
 HEAD = """# Messages

@@ -1,6 +1,6 @@
 """Simulate one node: a machine with its processes.
 
-Each process has its own module: `sentinel_process`, `service_process`, `storage_process` and `resource_host`.
+Each process has its own module: `sentinel_process`, `daemon_process`, `storage_process` and `resource_host`.
 """
 
 # ruff: noqa: PLW0108 - the lambdas name processes that are made after them

@@ -14,7 +14,6 @@ from quorate.model.messages import (
     cluster,
     command_line,
     configuration,
-    events,
     groups,
     imports,
     lab,
@@ -23,7 +22,6 @@ from quorate.model.messages import (
     programs,
     properties,
     quorum,
-    reasons,
     registered_types,
     requests,
     resources,
@@ -62,17 +60,6 @@ PROBLEMS_BY_AREA: Final[dict[str, Messages]] = {
     "labs and simulations": lab.PROBLEMS,
 }
 
-REASONS_BY_CATEGORY: Final[dict[str, Messages]] = {
-    "decisions": reasons.REASONS,
-    "causes of assignments": reasons.ASSIGNMENT_CAUSES,
-    "proofs that nothing runs on a lost node": reasons.STOP_PROOFS,
-}
-EVENTS_BY_CATEGORY: Final[dict[str, Messages]] = {
-    "changes": events.EVENTS,
-    "steps of incidents": events.TIMELINE_ENTRIES,
-}
-"""The messages for events. A code in `EVENTS` or `REASONS` may also be the code of an error or warning in
-`PROBLEMS_BY_AREA`."""
 
 HTTP_STATUS_PRECEDENCE: Final = (403, 429, 503, 413, 409, 422, 406, 404)
 """The HTTP statuses of errors, by precedence. A response with several problems gets the first that applies."""
