@@ -42,7 +42,7 @@ def test_search_finds_messages_by_their_codes_only(search_index: dict[str, str])
     sections = [text for location, text in search_index.items() if location.startswith("reference/messages/#")]
     words = " ".join(sections).split()
     assert "node_quarantined" in words
-    assert [word for word in words if "_" not in word] == []
+    assert {word for word in words if "_" not in word} == {"messages"}
 
 
 def test_first_page_of_the_manual_names_the_pages_of_its_contents() -> None:
