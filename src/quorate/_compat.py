@@ -1,7 +1,7 @@
 """Polyfill the system calls that Python lacks if it was built against an old libc, as on conda-forge.
 
-They are patched in under their usual names, so no other module or custom resource type needs to care. Every command
-loads this module, so `ctypes` is imported lazily.
+The polyfills are patched into `os` and `signal` under the standard names, so other modules call them as usual. `ctypes`
+is imported lazily, because every CLI command loads this module.
 """
 
 import os

@@ -1,7 +1,7 @@
 """Parse DER certificates with the `cryptography` library (decision 0227).
 
-The library is imported lazily, because a daemon that has just started must renew its lease first. A process with an
-event loop preloads it in a thread with `preload_cryptography`. `adapters.pki` issues certificates.
+The import is slow, so it is lazy: a daemon that has just started must renew its lease first. To avoid blocking an event
+loop later, call `preload_cryptography` in a thread.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
-"""The entry point: serves status commands on a fast path, and otherwise starts the full CLI.
+"""The CLI's entry point, with a fast path for status commands.
 
-Status commands are frequent, and importing the CLI's libraries takes longer than everything else. So this module
-fetches their rendered output from the local daemon. For other commands, and after any problem, it falls back to the
-full CLI, which prints the same text or reports the error.
+Importing the full CLI takes longer than a status command itself. So for these commands, this module prints text that
+the local daemon has rendered. For other commands, and after any error, this module starts the full CLI.
 
-Every command starts here, so this module imports only `os`, `sys`, `socket` and, for JSON, `json`.
+Every command starts here, so import only `os`, `sys`, `socket` and, when needed, `json`.
 """
 
 import os
@@ -55,7 +54,7 @@ def main() -> None:
 
 
 def fetch_status_output(argv: list[str]) -> str:
-    """Fetch a status command's output from the local daemon. Return "", or raise, if the full CLI must run."""
+    """Fetch a status command's output from the daemon. A result of "" or an exception means: use the full CLI."""
     as_json = argv[-1:] == ["--json"]
     path = STATUS_COMMAND_PATHS.get(" ".join(argv[:-1] if as_json else argv))
     if path is None or any(map(os.environ.get, _OTHER_ENDPOINT)) or not sys.stdout:

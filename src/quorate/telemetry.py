@@ -1,7 +1,7 @@
 """Counters and histograms for one node's metrics (docs/howto/metrics.md).
 
-The daemon's components write to a `Measurements`, and `control.queries.node_metrics` reads it. No metrics library is
-used, because every daemon loads this module at startup.
+The daemon records them in a `Measurements` object, which `control.queries.node_metrics` exports. No metrics library is
+used, because importing one would slow down the daemon's start.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class DurationHistogram:
 
 
 class RollingMinimum:
-    """The minimum over the last one to two minutes, provided that values keep arriving."""
+    """Tracks the minimum of the values that were observed in roughly the last one to two minutes."""
 
     def __init__(self) -> None:
         self._current = self._previous = math.inf
@@ -95,7 +95,7 @@ class Measurements(MutableState):
     """The shortest time, in seconds, for which the lease of this node was still valid."""
 
     def count_failovers(self, cause: IncidentCause, groups: int, durations: PhaseDurations) -> None:
-        """Add an incident's number of failed-over groups and its phase durations to the metrics."""
+        """Record an incident: the number of groups that failed over, and the duration of each failover phase."""
         self.failovers[cause] += groups
         for phase, known in self.phases.items():
             if duration_ms := getattr(durations, f"{phase}_ms"):

@@ -1,1 +1,1 @@
-"""Adapters that implement the ports with etcd, the kernel, disks and fence agents."""
+"""Adapters to external systems: etcd, the kernel, disks and fence agents."""

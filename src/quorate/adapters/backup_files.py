@@ -1,7 +1,7 @@
 """Write and read backup files, and prune old scheduled backups.
 
-Writes are atomic: a temporary file is fsynced, read back, verified and then renamed (`files.paths`). So a file with a
-backup's name is always complete.
+Writes are atomic: a temporary file is fsynced, read back, verified and then renamed (`files.paths`). So an interrupted
+write never leaves an incomplete file under the backup's final name.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ PARTIAL_FILE_MAX_AGE_S: Final = 3600.0
 
 
 def scheduled_backup_name(manifest: BackupManifest) -> str:
-    """Return the file name for a scheduled backup, built from cluster ID, time, generation and revision."""
+    """Return the file name for a scheduled backup, built from cluster ID, time and database revision."""
     at = re.sub(r"[^0-9TZ]", "", manifest.at.partition(".")[0]) + "Z"
     return f"quorate-scheduled-{manifest.cluster_id}-{at}-r{manifest.generation}.{manifest.revision}.tar"
 

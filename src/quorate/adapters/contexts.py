@@ -1,7 +1,7 @@
 """Save and load client contexts: the endpoints and credentials for connecting to a cluster remotely.
 
-They are stored in `~/.config/quorate/profiles`. If QUORATE_ROOT is set, they are in `etc/quorate/profiles` below it, so
-that nodes on one machine do not share them.
+Contexts are stored in `~/.config/quorate/profiles`, or in `$QUORATE_ROOT/etc/quorate/profiles` if QUORATE_ROOT is set.
+That variable gives each of several nodes on one machine its own files.
 """
 
 from __future__ import annotations
@@ -64,9 +64,9 @@ def write_context_files(directory: int, context: ClientContext) -> None:
 
 @contextlib.contextmanager
 def create_context_directory(directory: Path) -> Iterator[int]:
-    """Create a directory for a context and yield its descriptor. Remove it if the `with` block fails.
+    """Create a new directory for a client context, yield its descriptor, and remove it on an error.
 
-    Raises Refused if it already exists: another user could have prepared it in order to read the key.
+    Raises Refused if the directory already exists: another user could have created it to read the private key.
     """
     with contextlib.ExitStack() as stack:
         try:
@@ -89,9 +89,9 @@ def create_context_directory(directory: Path) -> Iterator[int]:
 
 @contextlib.contextmanager
 def _open_directory(directory: Path, *, new: bool) -> Iterator[tuple[FileLocation, int]]:
-    """Open a context's directory, creating it if needed. Raises OSError.
+    """Open a client context's directory, creating it if needed. Raises OSError.
 
-    An unprivileged owner of the parent can replace it at any time, so no file is written by path.
+    Write files only through the descriptor: the owner of the parent directory could redirect the path at any time.
     """
     with locate_file(str(directory.absolute()), follow=not new, create_parents=not new) as location:
         try:

@@ -1,7 +1,7 @@
-"""Encrypt secret properties and secret checkpoints with AES-256-GCM (behaviours 02 §9.2, CK-07).
+"""Encrypt secret properties and secret checkpoints (saved files of resources) with AES-256-GCM.
 
-A secret's purpose is authenticated as associated data, so one object's secret cannot be used for another.
-`cryptography` is imported lazily, because it takes 10 MB and most resource hosts never need it.
+Each ciphertext is bound to its object by associated data, so it cannot be copied to another object (behaviours 02 §9.2,
+CK-07). `cryptography` is imported lazily, because it takes 10 MB of memory.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Keyring:
         self._read = read
 
     def seal(self, value: PropertyValue, location: str, set_by: str) -> Secret:
-        """Encrypt a value with the newest key, bound to `location`. Raises DecryptionError if there is no key."""
+        """Encrypt a value with the newest key and `location` as associated data. Raises DecryptionError."""
         name, key = self._keys()[-1]
         return Secret(set_by=set_by, key=name, sealed=seal(key, encode(value), location))
 
@@ -53,7 +53,7 @@ class Keyring:
             raise DecryptionError("it has no value") from problem
 
     def checkpoint_keys(self) -> list[bytes]:
-        """Derive a checkpoint encryption key from each key; return them newest first. Raises DecryptionError."""
+        """Derive the keys that encrypt saved resource files (checkpoints), newest first. Raises DecryptionError."""
         return [derive_checkpoint_key(key) for _, key in reversed(self._keys())]
 
     def check(self) -> None:
@@ -88,9 +88,9 @@ def generate_key() -> bytes:
 
 
 def derive_passphrase_key(pass_phrase: str, form: ScryptParameters) -> str:
-    """Derive a key from a passphrase with scrypt, as a keyring line. Raises DecryptionError.
+    """Derive a key from a passphrase with scrypt, and return it as a key file line: `NAME HEX`.
 
-    This takes about half a second and 128 MB. Archives with other scrypt parameters are rejected.
+    Takes about 0.5 s and 128 MB. Raises DecryptionError if `form` has non-default parameters or an invalid salt.
     """
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
@@ -106,7 +106,7 @@ def new_scrypt_parameters() -> ScryptParameters:
 
 
 def derive_checkpoint_key(secret: bytes) -> bytes:
-    """Derive the key that encrypts checkpoints from a keyring key, with HKDF."""
+    """Derive the key that encrypts saved resource files (checkpoints) from a keyring key, with HKDF."""
     from cryptography.hazmat.primitives import hashes
     from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
@@ -135,5 +135,5 @@ def decrypt(key: bytes, sealed: bytes, purpose: str) -> bytes:
 
 
 def keyed_digest(key: bytes, data: bytes) -> str:
-    """Return the HMAC-SHA256 of `data`, in hex."""
+    """Return the hex HMAC-SHA256 of `data`, with a fixed prefix for domain separation."""
     return hmac.new(key, b"digest" + data, "sha256").hexdigest()

@@ -1,8 +1,7 @@
-"""Run the fence agents that are installed in a directory of this machine.
+"""Run the fence agents that are installed on this machine.
 
-Each agent runs in its own session, with only a short PATH and the locale in its environment. It gets its parameters on
-stdin, so that no password appears in the process list. Killing an agent also kills its descendants. Its output may be
-unbounded, so all of it is read but only the tail is kept.
+Each agent runs in its own session, with a minimal environment. Parameters are passed on stdin, so that no password
+appears in the process list. Killing an agent also kills its descendants. Only the tail of the output is kept.
 """
 
 from __future__ import annotations
@@ -80,7 +79,7 @@ def _quote(value: str) -> str:
 
 
 def output_tail(printed: bytes, inputs: Mapping[str, str]) -> str:
-    """Return the tail of a fence agent's output as one line, masking its parameters, which may be secret."""
+    """Return the end of a fence agent's output as one line. Values from `inputs` are masked as possible secrets."""
     values = [value for name, value in inputs.items() if name not in RESERVED_AGENT_PARAMETERS]
     text = decode_complete_lines(printed, MAX_OUTPUT_BYTES, keep_tail=True)
     return " ".join(SecretMask(substrings_to_mask(values)).mask(text).split())[-MAX_REPORTED_OUTPUT_CHARS:]

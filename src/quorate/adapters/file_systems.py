@@ -1,16 +1,14 @@
 """Release a local or network file system, so that another node can mount it.
 
-A file system is *released* when its device can be opened with O_EXCL. Absence from the mount table proves nothing,
-because another mount namespace may still have the mount.
+A local file system counts as released when its device can be opened with O_EXCL. The mount table is no evidence,
+because another mount namespace may still have the mount. A network file system counts as released when no process has
+it in its mount table.
 
-A busy ext4 or XFS file system can be *shut down*: every later access fails, and no more I/O reaches the device. The
-device's write cache is flushed afterwards.
+A busy ext4 or XFS file system is shut down by ioctl, so that no more I/O reaches the device. Other file systems are
+unmounted after the processes that use them are killed.
 
-A network file system (with a source such as server:/directory) is released when no process sees its mount. To release
-it, its users are killed and it is force-unmounted.
-
-Any of these calls can block forever on unresponsive storage, so the sentinel makes them in a child process. Standard
-library only: the sentinel loads this module.
+These functions can block forever on unresponsive storage, so the sentinel (the node's supervisor process) calls them in
+a child process. Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -134,8 +132,7 @@ def mount_detached(device: str, kind: str) -> int:
 def has_file_system_failed(mount: Mount) -> bool:
     """Return True if the kernel has blocked writes after an error, although the mount is still read-write.
 
-    Since Linux 6.15, ext4 shows this in its mount options. XFS just fails every access. Neither check waits for the
-    disk.
+    Detects this for XFS, and since Linux 6.15 for ext4. The check never waits for the disk.
     """
     if mount.type != "xfs":
         return not mount.options.isdisjoint({"emergency_ro", "shutdown"})
@@ -186,8 +183,7 @@ def shut_down_by_fd(directory: int, *, flush: bool = False) -> None:
 def drop_cache(device: str) -> None:
     """Drop the page cache of an unmounted device. Raises OSError.
 
-    Another node may have changed the blocks. The kernel caches them while any process has the device open, and a mount
-    would use the stale data.
+    Another node may have written to the shared device, and a later mount would use the stale cached blocks.
     """
     opened = os.open(device, os.O_RDONLY | os.O_CLOEXEC)
     try:
@@ -228,7 +224,7 @@ def wait_until_idle(device: str, number: int) -> None:
 
 
 def find_holders(mount: Mount) -> list[MountHolder]:
-    """Return the processes that use exactly this mount."""
+    """Return the processes that use this mount. Other mounts of the same file system do not count."""
     found = (process for process in iter_process_dirs() if _uses(process, mount.mount_id))
     return [MountHolder(int(process.name), _program(process), mount.mount_id) for process in found]
 
@@ -287,9 +283,9 @@ def _release_marker_path(number: int) -> Path:
 
 
 def force_release(device: str, number: int) -> int:
-    """Stop all writes from this node to a block device, in a forked child. Raises OSError if the fork fails.
+    """Fork a child that stops all writes from this node to a block device. Raises OSError if the fork fails.
 
-    Return -1 if an earlier child has already succeeded. Otherwise return the child's pidfd; call again when it exits.
+    Return the child's pidfd, and expect another call after the child exits. Return -1 once a child has succeeded.
     """
     mounts = mounts_of_device(device, number)
     # The marker is void if the file system was mounted again after it was written.
@@ -302,9 +298,9 @@ def force_release(device: str, number: int) -> int:
 
 
 def force_release_network(source: str) -> int:
-    """Kill the users of a network file system and unmount it, in a forked child. Raises OSError.
+    """Fork a child that kills the processes using a network file system, and unmounts it. Raises OSError.
 
-    Return -1 if it is no longer mounted. Otherwise return the child's pidfd; call again when it exits.
+    Return the child's pidfd, and expect another call after the child exits. Return -1 once the mount is gone.
     """
     if is_released(source):
         return -1
@@ -330,7 +326,7 @@ def _kill_and_unmount(mounts: list[Mount], *, force: bool = False) -> None:
 
 
 def _unmount_later(mounts: list[Mount]) -> None:
-    """Retry the unmounts in a forked child. The child returns too, so the caller must exit right afterwards."""
+    """Retry the unmounts in a forked child. Both parent and child return, so the caller must then exit."""
     if os.fork() == 0:
         for _ in range(MAX_UNMOUNT_ATTEMPTS):
             if not unmount_all([mount for mount in all_mounts() if _identity(mount) in map(_identity, mounts)]):

@@ -1,12 +1,10 @@
-"""Read a directory tree into a value, and write it back.
+"""Read a directory tree into a `FileTree`, and write a `FileTree` back to disk.
 
-The value holds each file's content, mode, owner and xattrs, and each symlink's target. Files are replaced atomically
-(write, fsync, rename), and files that are not in the value are removed. If a file changes while it is read, the whole
-read must be retried (`TreeModifiedError`). Devices, sockets and FIFOs are ignored.
+A `FileTree` holds each file's content, mode, owner and xattrs, and each symlink's target. Devices, sockets and FIFOs
+are ignored. Writing replaces each file atomically, and deletes files that are not in the `FileTree`.
 
-The owner of a tree can swap its directories for symlinks at any time, and root must not follow them. So every directory
-is opened relative to its parent's descriptor, and every change goes through a descriptor. The owner can also create
-unlimited files, so a listing is aborted if it has too many entries.
+This code runs as root, and the tree's owner could replace a directory with a symlink at any time. So all access goes
+through directory descriptors, and symlinks are never followed.
 """
 
 from __future__ import annotations
@@ -34,9 +32,9 @@ _DIRECTORY: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
 class TreeTooLarge(Exception):
-    """Raised if a tree of files is larger than its limit.
+    """Raised if a directory tree exceeds a limit on its size, depth, file count or xattrs.
 
-    `size_bytes` is the size of the tree if a higher limit would help, and otherwise 0.
+    If the caller's size limit was exceeded, `size_bytes` is the tree's size. For the other, fixed limits it is 0.
     """
 
     def __init__(self, why: str, size_bytes: int = 0) -> None:
@@ -49,9 +47,9 @@ class TreeModifiedError(Exception):
 
 
 class _TreeEntry(LocalValue):
-    """A file, directory or symlink called `name` in the open directory `directory`.
+    """A file, directory or symlink called `name`, whose parent directory has the descriptor `directory`.
 
-    For a directory, `opened` is its own descriptor.
+    If the entry is itself a directory, `opened` is its descriptor.
     """
 
     path: str

@@ -1,10 +1,10 @@
 """Find processes that keep a file system busy without an open file on a visible mount.
 
-Any user can create a mount namespace with private copies of all mounts (`unshare -Urm`), which no unmount reaches. Such
-processes are identified reliably, and killed. Any user can also pass a file descriptor into a Unix socket and never
-receive it. The kernel does not reveal which file it is, so those processes are killed only as a last resort.
+There are three ways: a private copy of the mount in another mount namespace (`unshare -Urm`), a memory-mapped file, or
+a file descriptor queued in a Unix socket. The kernel does not reveal which file is queued, so processes with queued
+descriptors are killed only as a last resort.
 
-Standard library only: the sentinel loads this module.
+Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations
@@ -41,10 +41,10 @@ def iter_process_dirs() -> Iterator[Path]:
 
 
 def signal_user_namespaces(source: str, number: int, signal_number: int) -> list[str]:
-    """Signal processes whose unprivileged mount namespace still mounts the file system. Return their names.
+    """Signal processes that still mount the file system in a non-root user's namespace. Return their names.
 
-    Call it only after the unmount, which propagates to all non-private mounts. `number` is the device number, and is
-    ignored for a network file system. Root's namespaces are skipped, because they belong to system services.
+    Call this only after unmounting, so that only private copies of the mount remain. `number` is the device number, and
+    is ignored for a network file system. Root's namespaces are skipped, because they belong to system services.
     """
     named = []
     for process in iter_process_dirs():
@@ -69,10 +69,10 @@ def list_suspected_holders(source: str, number: int) -> list[str]:
 
 
 def kill_unprivileged_holders(source: str, number: int) -> list[str]:
-    """Kill unprivileged processes that keep the file system busy by mmap or a queued fd. Return their names.
+    """Kill unprivileged processes that keep the file system busy without an open file. Return their names.
 
-    A file descriptor queued in a Unix socket is a reason only if it stays there and no other holder is known. System
-    services are never killed for it, because anybody can send them one.
+    Processes that have mapped one of its files are killed. If no holder is confirmed, regular users' processes with a
+    descriptor stuck in a Unix socket are killed. System services are spared, because anybody can send them one.
     """
     found, named = _suspects(source, number), list[str]()
     chosen = REASON_FD_IN_SOCKET if set(found.values()) == {REASON_FD_IN_SOCKET} else REASON_FILE_MAPPED
@@ -104,7 +104,7 @@ def read_fdinfos(process: Path) -> Iterator[bytes]:
 
 
 def _is_regular_user(process: Path) -> bool:
-    """Return False for system users, resource sandboxes and root's containers."""
+    """Return True if the process belongs to a regular user and is not in a sandbox or container created by root."""
     with contextlib.suppress(OSError):  # the process has exited
         is_contained = (process / "ns/pid").readlink() != Path("/proc/self/ns/pid").readlink()
         if is_contained and _namespace_owner(process) == 0:

@@ -1,6 +1,6 @@
 """Hash and verify passwords with Argon2id (RFC 9106).
 
-Both deliberately take 30 to 200 ms, so call them in a thread.
+Each function deliberately takes 30 to 200 ms, so call it in a thread.
 """
 
 from __future__ import annotations

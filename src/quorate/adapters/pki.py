@@ -1,12 +1,10 @@
-"""The cluster's two CAs, and the certificates that they issue (design §8).
+"""Create the cluster's CAs, and issue certificates (design §8). Keys are EC P-256, and all data is PEM.
 
-The node CA signs the certificates of etcd and of the REST server. The user CA signs only REST API clients; it is
-separate because etcd accepts every certificate from its CA. Certificates carry no permissions: the store identifies
-nodes and users by their public keys (`control.execution.access`). A replicated resource has its own CA, which grants no
-access to the cluster (decision 0225).
+The node CA signs the certificates of etcd and of the REST server. The user CA signs those of REST API clients, and is
+separate so that etcd rejects users. Certificates carry no permissions: the cluster database assigns permissions to
+public keys (`control.execution.access`).
 
-Certificates and keys (EC P-256) are passed as PEM bytes, and `write_pem_files` stores them. `quorate.split_pem_bundle`
-parses certificates.
+Each replicated resource, such as PostgreSQL, has a CA of its own that grants no access to the cluster (decision 0225).
 """
 
 from __future__ import annotations
@@ -68,7 +66,7 @@ def derive_ca(seed: bytes, common_name: str) -> CertificateAndKey:
 
 
 def derive_replica_certificate(ca: CertificateAndKey, seed: bytes, common_name: str, node: str) -> CertificateAndKey:
-    """Derive from a seed the key and the TLS server and client certificate of a resource's replica on `node`."""
+    """Derive a replica's private key from `seed`, and issue its certificate for use as TLS server and client."""
     key, usage = _derive_key(seed), [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     subject = _subject(node, NameOID.COMMON_NAME, common_name)
     return CertificateAndKey(_sign_leaf(ca, key.public_key(), subject, UNLIMITED_VALIDITY, usage, None), _key_pem(key))
@@ -108,10 +106,9 @@ def load_ca(directory: Path, certificate: str, key: str) -> CertificateAndKey:
 
 
 def select_signing_ca(ca_bundle: str, key: bytes) -> CertificateAndKey:
-    """Return the CA in the bundle `ca_bundle` that matches the key. Raises ValueError if none does.
+    """Return the CA in `ca_bundle` whose certificate matches the private key. Raises ValueError if none does.
 
-    The others are trusted, but issue no certificates. After an interrupted key rotation, the key of the first
-    certificate can be missing.
+    After an interrupted key rotation, the matching certificate may not be the first in the bundle.
     """
     for certificate in split_pem_bundle(ca_bundle):
         if certificate_matches_key(certificate.encode(), key):
@@ -143,7 +140,7 @@ def issue_node_certificate(
 ) -> bytes:
     """Issue a node's certificate for `host_names` (IP addresses and DNS names). Raises InvalidCsr.
 
-    The node uses it as server, client and etcd peer. Only the public key is taken from the CSR.
+    The certificate is valid for servers, clients and etcd peers. Only the public key is taken from the CSR `request`.
     """
     public = _requested_key(request)
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
@@ -159,7 +156,7 @@ def issue_node_certificate(
 def issue_cluster_certificate(ca: CertificateAndKey, key: bytes, host_names: Iterable[str]) -> bytes:
     """Issue the server certificate for the cluster's virtual IP, valid for `host_names`.
 
-    It does not allow client authentication, so etcd does not accept it.
+    The certificate does not allow client authentication, so it grants no access to etcd.
     """
     usage, subject = [ExtendedKeyUsageOID.SERVER_AUTH], _subject(CLUSTER_OU, NameOID.PSEUDONYM, "cluster")
     alternatives = x509.SubjectAlternativeName([_general_name(host_name) for host_name in host_names])
@@ -169,7 +166,7 @@ def issue_cluster_certificate(ca: CertificateAndKey, key: bytes, host_names: Ite
 
 
 def is_key_pair(certificate: bytes, key: bytes) -> bool:
-    """Return True if both parse and the private key matches the certificate. Accepts any key type."""
+    """Return True if the certificate and the private key are well-formed and match. Accepts any key type."""
     try:
         read = x509.load_pem_x509_certificate(certificate)
         parse_certificate(read.public_bytes(serialization.Encoding.DER))

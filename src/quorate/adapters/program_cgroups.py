@@ -1,14 +1,12 @@
 """Limit the process count and memory of a program with cgroups.
 
-Each limited program gets a cgroup, which its main process joins before exec, so all descendants are in it too. The
-supervisor stays outside, so a program that has exhausted its PIDs can still be stopped. Cgroups are created only below
-a unit that systemd has delegated (`Delegate=yes`), or at the root of a hierarchy.
+Each limited program gets a cgroup, and joins it before exec, so the limits cover all descendants. Cgroups are created
+only below a unit that systemd has delegated (`Delegate=yes`), or at the root of a hierarchy.
 
-In cgroup v2, a cgroup with processes cannot have limited children. So `node.sentinel.node_cgroups` moves the
-resource hosts into the leaf `hosts`, and the programs' cgroups are its siblings.
+In cgroup v2, a cgroup with processes cannot enable controllers for its children. So the Quorate processes that start
+programs run in the leaf cgroup `hosts`, and the programs' cgroups are siblings of that leaf.
 
-See the kernel's Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/{pids,memory}.rst. Standard library only: the
-sentinel loads this module for `RESOURCE_HOSTS_CGROUP`.
+Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations
@@ -73,7 +71,7 @@ class CgroupV2:
         self._own = root / own.lstrip("/")
 
     def parent(self, controller: Controller) -> Path:
-        """Return the parent of this process's cgroup. Raises LimitsUnavailable."""
+        """Return the parent of this process's cgroup, where new cgroups are created. Raises LimitsUnavailable."""
         if self._own.name != RESOURCE_HOSTS_CGROUP:
             raise LimitsUnavailable(f"the cgroup {self._own} is not delegated to this node")
         if controller not in (self._own.parent / "cgroup.subtree_control").read_text().split():
@@ -81,7 +79,7 @@ class CgroupV2:
         return self._own.parent
 
     def limit_memory(self, group: Path, max_bytes: int) -> None:
-        """Set the memory and swap limits. Without swap accounting, the swap file does not exist."""
+        """Set a cgroup's memory limit, and disallow swap if the kernel has swap accounting."""
         if (group / "memory.swap.max").exists():
             (group / "memory.swap.max").write_text("0")
         (group / "memory.max").write_text(str(max_bytes))
@@ -100,7 +98,7 @@ class CgroupV1:
         self._own = own
 
     def parent(self, controller: Controller) -> Path:
-        """Return this process's cgroup, if it is the root of its hierarchy or is delegated."""
+        """Return this process's cgroup. Raises LimitsUnavailable unless it is delegated or a hierarchy's root."""
         own = self._own.get(controller)
         if own is None:
             raise LimitsUnavailable(f"this kernel does not have the controller {controller}")
@@ -164,7 +162,7 @@ class ProgramCgroup:
         return self._last
 
     def remove(self) -> None:
-        """Remove the cgroups after the program has exited. Leftovers are replaced when their name is reused."""
+        """Remove the program's cgroups after it has exited. Errors are ignored."""
         self.limit_counts()
         for directory in set(self._directories.values()):
             with contextlib.suppress(OSError):
@@ -174,7 +172,7 @@ class ProgramCgroup:
 
 @functools.cache
 def initial_controllers() -> CgroupControllers:
-    """Return the cached result of `find_controllers`, from before this process joined another cgroup."""
+    """Return the cgroup controllers as detected by the first call, even if this process changes cgroup later."""
     return find_controllers()
 
 
@@ -199,7 +197,7 @@ def is_delegated(group: Path) -> bool:
 
 
 def _recreate_group(group: Path) -> bool:
-    """Create a cgroup, replacing a stale one. Return False if that still has processes. Raises OSError."""
+    """Create a cgroup, replacing an empty one. Return False if the existing one has processes. Raises OSError."""
     with contextlib.suppress(OSError):
         group.rmdir()
     try:

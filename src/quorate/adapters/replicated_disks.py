@@ -1,10 +1,9 @@
-"""Take down a Replicated Disk's DRBD device, even while writes wait for a lost peer (decision 0267).
+"""Take down a DRBD device, even while writes are blocked by an unreachable peer (decision 0267).
 
-A process with a blocked write cannot die, and its file system cannot be unmounted, so I/O must be resumed. But DRBD
-then acknowledges every write that had reached the local disk, even after a detach, and the new primary lacks those
-writes. So every process that could see the acknowledgements is killed first.
+A blocked write prevents the unmount, so I/O must be resumed. But DRBD then acknowledges writes that reached only the
+local disk, and that the new primary lacks. So all processes that use the device are killed before I/O is resumed.
 
-Standard library only: the sentinel loads this module.
+Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations
@@ -47,9 +46,9 @@ def take_down_in_child(minor: int) -> int:
 
 
 def take_down_drbd_device(minor: int) -> None:
-    """Take a DRBD device down. If it is busy, kill its users and fail all further I/O. Raises OSError.
+    """Take a DRBD device down. Raises OSError.
 
-    A busy device stays in the kernel, diskless. Call this again when it is free.
+    A busy device is only detached from its disk, and the processes using it are killed. Call again once it is unused.
     """
     name, marks = drbd.resource_name(minor), drbd.marker_directory(minor)
     if (status := drbd.read_status(minor)) is None:

@@ -153,8 +153,8 @@ async def start_units(*units: str) -> None:
 async def stop_units(*units: str, timeout_s: float = JOB_TIMEOUT_S) -> None:
     """Stop units one by one, and wait for each. Raises SystemdFailed.
 
-    During a system shutdown the stop is already queued for later; the job mode `ignore-dependencies` runs it now. If a
-    unit takes longer than `timeout_s`, its stop continues, but the remaining units are not stopped.
+    The job mode `ignore-dependencies` stops a unit immediately, even during a system shutdown. If a unit takes longer
+    than `timeout_s`, systemd continues to stop it, but the remaining units are skipped.
     """
     for unit in units:
         await _systemctl("stop", "--job-mode=ignore-dependencies", "--", unit, timeout_s=timeout_s)

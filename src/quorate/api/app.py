@@ -195,7 +195,7 @@ def _make_endpoint(
 
 
 def _text_width(context: EventContext, route: Route, request: Request) -> int | None:
-    """Return the text width in the Accept header, or None for JSON. May raise Refused."""
+    """Return the terminal width from the Accept header, or None if the response is JSON. Raises Refused."""
     text_width = None if route.changes else requested_text_width(request.headers.get("accept", ""))
     if text_width is not None:
         if route.runs_on_named_node:  # the request may be forwarded, and the other node responds with JSON
@@ -216,7 +216,7 @@ async def _respond_in_worker(
 
 
 def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
-    """Choose a worker process so that slow jobs do not delay the dry runs that changes wait for."""
+    """Choose the worker process for a request. Slow jobs get separate workers, so they do not delay dry runs."""
     if route.path == FORECAST_PATH:
         return context.workers["forecast" if caller.role > Role.VIEWER else "viewer-forecast"]
     if route.path == COMPARE_PATH and caller.role is Role.ADMINISTRATOR:
@@ -232,9 +232,9 @@ def _mark_stale(context: EventContext, response: Response) -> Response:
 
 @contextlib.asynccontextmanager
 async def _limit_joins(request: Request, route: Route, join_slots: asyncio.Semaphore) -> AsyncIterator[None]:
-    """Limit concurrent joins, and delay after a rejection.
+    """Limit the number of concurrent requests to join the cluster, and delay the response to a rejected one.
 
-    Join requests need no authentication, and each one costs a read from the store.
+    Anyone can send such a request without a certificate, and each costs a read from the cluster database.
     """
     if route.role or not route.changes:
         yield
@@ -250,7 +250,7 @@ async def _limit_joins(request: Request, route: Route, join_slots: asyncio.Semap
 
 
 async def _check_preview(route: Route, call: ApiCall[Any], request: Request) -> None:
-    """Raise Refused if the change's effects now differ from the dry run whose digest is in `if_preview`."""
+    """Repeat the dry run, and raise Refused unless its digest matches the `if_preview` query parameter."""
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
     except DryRunResult as previewed:
@@ -272,7 +272,7 @@ async def _compute_preview(call: ApiCall[Any], route: Route, seen: DryRunResult)
 
 
 def _node_querier(forwarder: Forwarder, caller: Caller) -> NodeQuerier:
-    """Return the function that queries other nodes. Its short timeout bounds the delay from a lost node."""
+    """Return a function that queries other nodes, with a short timeout in case a node is unreachable."""
 
     async def query_node(
         node: NodeSpec, path: str, body: bytes, timeout_s: float = NODE_QUERY_TIMEOUT_S
@@ -383,10 +383,10 @@ def _sign_out_endpoint(sign_ins: SessionManager) -> Endpoint:
 
 
 class _EndpointWrapper:
-    """An ASGI wrapper that applies the caller's rate limits and turns exceptions into error responses.
+    """An ASGI wrapper that identifies the caller, applies rate limits and turns exceptions into responses.
 
-    `pattern` is the route's path. A console request is attributed to the user of its session. A forwarded request is
-    attributed to the caller it names, and is accepted only on routes that must run on a specific node.
+    For a request from the web console, the caller is the session's user. For a request that another node forwarded, it
+    is the original caller. Forwarded requests are accepted only on routes that must run on a specific node.
     """
 
     def __init__(

@@ -1,4 +1,4 @@
-"""A request as handlers see it, and the steps shared by all handlers that change something."""
+"""`ApiCall`, the request object that API handlers receive, and functions that build common handlers."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def until_committed(view: ClusterView, done: ChangeResult) -> WaitCondition:
 
 
 def changed_node_number(view: ClusterView, done: ChangeResult) -> int:
-    """Return the number of the node that a change concerns. Raises Refused if `done.id` is not a number."""
+    """Return the number of the node that the change `done` applies to. Raises Refused if `done.id` is invalid."""
     number = parse_uint(done.id)
     if number is None:
         raise Refused(
@@ -130,10 +130,10 @@ class ApiCall(LocalValue, Generic[InputT]):
     async def run_idempotently(
         self, handler: Callable[[ApiCall[InputT]], Awaitable[Value]], *, makes_one_change: bool = False
     ) -> Value:
-        """Run the handler, without repeating a change whose idempotency key (`change_id`) is already committed.
+        """Run the handler, but do not repeat a change whose idempotency key (`change_id`) is already committed.
 
-        With `makes_one_change`, the handler calls `run_change` exactly once, so the lookup is skipped. The store
-        rejects a duplicate, and `run_change` then finds the original.
+        Set `makes_one_change` if the handler calls `run_change` exactly once. This saves a lookup of the key, because
+        `run_change` detects the duplicate itself.
         """
         change_id, follow = self.query.get("change_id"), self.query.get("follow")
         if change_id is None or self.is_preview:
@@ -160,10 +160,9 @@ class ApiCall(LocalValue, Generic[InputT]):
     async def _find_committed(
         self, handler: Callable[[ApiCall[InputT]], Awaitable[Value]], change_id: str
     ) -> CommittedChange[ChangeResult] | None:
-        """Return this request's change if it is already committed.
+        """Return the change that is already committed under the idempotency key `change_id`, or None.
 
-        Raise TemporarilyRefused if the store cannot be read, because nothing can be changed then. If the request would
-        be rejected anyway, raise that error instead.
+        If the cluster database is unavailable, raise Refused for an invalid request, and otherwise TemporarilyRefused.
         """
         try:
             return await find_committed_change(self.context, change_id, self.author)
@@ -175,10 +174,10 @@ class ApiCall(LocalValue, Generic[InputT]):
     async def run_change(
         self, command: Command, until: ConditionFactory | None = until_committed, *, steady: bool = False
     ) -> ChangeResponse:
-        """Run a command and commit its transaction. If the request has `wait_s`, wait until it takes effect.
+        """Commit the transaction that `command` builds. If the request has `wait_s`, wait for the effect.
 
-        `until` returns the condition to wait for. With `steady`, the condition must hold for some time, because
-        something that has just started may fail immediately.
+        `until` returns the condition to wait for. With `steady`, the condition must hold for some time, because a
+        resource may fail right after it starts.
         """
         context, wait_s = self.context, self.wait_s  # reject an invalid parameter before changing anything
         began_s = context.wall_time_s()
@@ -217,7 +216,7 @@ class ApiCall(LocalValue, Generic[InputT]):
 
 
 def _lazy_condition(until: ConditionFactory, done: ChangeResult) -> WaitCondition:
-    """Return a wait condition that is built on first use, when the cache contains the committed change."""
+    """Return a wait condition that calls `until` only on first use, once the cluster state includes the change."""
     found: list[WaitCondition] = []
 
     def check(view: ClusterView) -> WaitOutcome:
@@ -245,7 +244,7 @@ HandlerT = TypeVar("HandlerT", bound=Callable[[Any], Awaitable[Value]])
 
 
 def single_change_handler(handler: HandlerT) -> HandlerT:
-    """Mark a handler that only commits one change with `ApiCall.run_change`, so that it can be batched."""
+    """Mark a handler as usable in a batch. The handler must do nothing but call `ApiCall.run_change` once."""
     SINGLE_CHANGE_HANDLERS.add(handler)
     return handler
 
@@ -256,10 +255,10 @@ def command_handler(
     *,
     steady: bool = False,
 ) -> Callable[[ApiCall[Any]], Awaitable[ChangeResponse]]:
-    """Wrap a command, which builds a transaction on the cluster database, as an API handler.
+    """Turn `command`, a function that builds a cluster database transaction, into an API handler.
 
-    The command receives the cache, the name in the path, the input and the `ChangeContext`. The name and the input are
-    omitted if the route has none. Other query parameters become boolean keyword arguments. See `ApiCall.run_change` for
+    `command` receives the cluster state, the object name from the URL (if any), the request body (if any) and the
+    `ChangeContext`. Route-specific query parameters become boolean keyword arguments. See `ApiCall.run_change` for
     `until` and `steady`.
     """
 
@@ -275,7 +274,7 @@ def command_handler(
 
 
 def query_handler(query: Callable[..., Value | Awaitable[Value]]) -> Callable[[ApiCall[NoInput]], Awaitable[Value]]:
-    """Wrap a read-only query as an API handler. It receives the node's context and the URL's object name."""
+    """Turn a read-only function into an API handler. `query` gets the node's context and the URL's object name."""
 
     @functools.wraps(query)
     async def handler(call: ApiCall[NoInput]) -> Value:
@@ -286,7 +285,7 @@ def query_handler(query: Callable[..., Value | Awaitable[Value]]) -> Callable[[A
 
 
 def threaded_handler(query: Callable[[ReadContext], Value]) -> Callable[[ApiCall[NoInput]], Awaitable[Value]]:
-    """Return a handler that runs `query` in a thread, because it is slow in a large cluster."""
+    """Return an API handler that runs `query` in a thread. Use it for queries that are slow in a large cluster."""
 
     @functools.wraps(query)
     async def handler(call: ApiCall[NoInput]) -> Value:

@@ -1,7 +1,7 @@
-"""Limits the load that one caller can put on the daemon, and cancels requests on disconnect.
+"""Limits the load that one API caller can put on the daemon, and cancels requests on disconnect.
 
-Work whose cost the caller controls runs in a worker process (decision 0301). These limits cover the rest: many short
-requests, and threads that wait for programs or build the status.
+Requests, threads and CPU time are limited per caller. Requests that can be arbitrarily expensive run in a worker
+process instead, which has its own limits (decision 0301).
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ class _CallerUsage:
             )
 
     async def paced(self, stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
-        """Yield the chunks of a response, throttled to the caller's CPU share."""
+        """Yield the chunks of a response, pausing whenever the caller exceeds its CPU quota."""
 
         async def next_part() -> bytes:
             await self.wait_for_turn()
@@ -87,7 +87,7 @@ class CallerLimiter:
 
     @contextlib.contextmanager
     def admit(self, caller: Caller) -> Iterator[_CallerUsage]:
-        """Count the `with` block as an open request of the caller. Raises Refused if it has too many."""
+        """Count a request as open during the `with` block. Raises Refused if the caller has too many open requests."""
         key = caller.name, caller.role, caller.is_console
         if (share := self._shares.get(key)) is None:
             share = self._shares[key] = _CallerUsage(caller.role, self._threads_of[caller.role])
@@ -101,14 +101,14 @@ class CallerLimiter:
 
 
 class CancelOnDisconnect:
-    """Cancels a request when its client disconnects, as soon as that is safe."""
+    """Cancels a request when its client disconnects, but not before the handler has called `allow`."""
 
     def __init__(self, closed: asyncio.Event) -> None:
         self._closed = closed
         self._allowed = asyncio.Event()
 
     def allow(self) -> None:
-        """Allow cancellation from now on, because the remaining work only reads or waits."""
+        """Let a client disconnect cancel the request. Call this once the request will write nothing more."""
         self._allowed.set()
 
     async def run(self, work: Coroutine[Any, Any, T]) -> T:

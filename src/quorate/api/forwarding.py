@@ -55,7 +55,7 @@ class Forwarder:
     """Sends requests to nodes, authenticated by this machine's certificate."""
 
     def __init__(self, certificate: CertificateFiles | None, paths: Callable[[], Iterable[PathState]]) -> None:
-        """`certificate` authenticates this machine. `paths` returns the health of its links to the nodes."""
+        """`certificate` authenticates this machine. `paths` returns the state of the network links to other nodes."""
         self._certificate = certificate
         self._paths = paths
 
@@ -75,8 +75,8 @@ class Forwarder:
     ) -> tuple[int, bytes]:
         """Send a request to another node on behalf of `caller`, and return the HTTP status and body.
 
-        If `caller` is None, this machine's own rights apply. Each address of the node is tried, working networks first.
-        Raises TemporarilyRefused if the node is unreachable, and ChangeOutcomeUnknown if the response was lost.
+        If `caller` is None, the request is sent with this machine's own permissions. Raises TemporarilyRefused if the
+        node is unreachable on all its addresses, and ChangeOutcomeUnknown if the response was lost.
         """
         if self._certificate is None:
             raise TemporarilyRefused(Refused([error("forwarding_without_certificate", where="node", node=node.name)]))
@@ -112,7 +112,7 @@ class Forwarder:
 
 
 class _NodeConnection(ssl.SSLObject):
-    """Aborts the handshake, before any request is sent, if the peer does not have the node's key."""
+    """A TLS connection that aborts the handshake unless the peer has the expected node's public key."""
 
     expected_key = ""
 

@@ -1,9 +1,9 @@
 """Parses a request's body and parameters into typed input, and reports all errors together (design §7).
 
-msgspec stops at the first error, so each field is converted separately.
+Each field is converted separately, because msgspec stops at the first error.
 
-Anyone who can reach a node can send a body, and the daemon parses it in the event loop. So the work per field is kept
-small, and only the first unknown fields are reported.
+Parsing runs in the daemon's event loop, and anyone who can reach a node can send a body. So the work per field and the
+number of reported errors are limited.
 """
 
 from __future__ import annotations
@@ -36,9 +36,9 @@ def truncate_problems(problems: tuple[Problem, ...]) -> tuple[Problem, ...]:
 
 
 def parse_body(data: bytes, kind: type[ValueT], *, is_large: bool = False) -> ValueT:
-    """Parse a JSON request body. Raise Refused with all problems.
+    """Parse a JSON request body into the type `kind`. Raise Refused with all errors.
 
-    An empty body counts as an empty object. With `is_large`, the number of values is unlimited.
+    An empty body counts as `{}`. `is_large` disables the limit on the number of JSON values in the body.
     """
     try:
         raw = msgspec.json.decode(data) if data.strip() else {}

@@ -99,9 +99,9 @@ QUERY_PARAMETERS: Final = {
 
 
 def check_query(given: Mapping[str, str], known: Collection[str]) -> None:
-    """Raise Refused if a parameter is unknown to the route or its value is malformed.
+    """Raise Refused if a query parameter is unknown to the route, or its value is malformed.
 
-    Values are validated here because not every request reads all its parameters. A preview, for example, never waits.
+    All values are checked up front, because a handler may not read all of them. A dry run ignores `wait_s`.
     """
     problems = to_capped_problems(
         [name for name in given if name not in known], lambda name: unknown_value_error("parameter", name, known, name)

@@ -111,7 +111,7 @@ class Route(LocalValue, dict=True):
     def runs_in_worker(self, role: Role, query: Mapping[str, str]) -> bool:
         """Return True if a worker process handles the whole request, instead of the daemon.
 
-        An administrator's dry run may query other nodes and probe disks, so a worker only predicts its effects.
+        An administrator's dry run stays in the daemon, because it may need to query other nodes and probe disks.
         """
         if parse_flag_parameter(query.get("preview"), "preview"):
             return role < Role.ADMINISTRATOR

@@ -1,10 +1,10 @@
-"""Signs console users in, and resolves session tokens to users.
+"""Signs users in to the web console, and resolves session tokens to users.
 
-The console has no rights of its own. It forwards the browser's session token, and the daemon looks up the user. So a
-bug in the console grants no more rights than that user has.
+The console process has no permissions of its own: it forwards the browser's session token to the daemon. So a bug in
+the console grants only the permissions of a signed-in user.
 
-Sign-ins and wrong passwords go to the log, not to the history. Otherwise a viewer could push all changes out of the
-history. Log lines are rate-limited per name, so one user cannot hide another's sign-ins.
+Sign-ins and wrong passwords go to the log, because they could flood the size-limited change history. Log lines are
+rate-limited per user name, so one user cannot suppress the lines about another.
 """
 
 from __future__ import annotations
@@ -188,9 +188,9 @@ async def hash_new_password(password: str) -> str:
 
 
 class SignInBackoff:
-    """Applies exponential backoff to sign-ins from an address that has sent wrong passwords.
+    """Applies exponential backoff to sign-ins from an IP address that has sent wrong passwords.
 
-    A name alone is never blocked, or anyone could lock out an administrator. Times come from a monotonic clock.
+    The backoff is not per user name, because then anyone could lock out an administrator.
     """
 
     def __init__(self) -> None:
@@ -198,7 +198,7 @@ class SignInBackoff:
         """Per address: the failed attempts by name, and the time of the last one. Oldest first."""
 
     def wait_s(self, source: str, now_s: float) -> float:
-        """Return the seconds until a client address may try to sign in again. Failures for all users add up."""
+        """Return the seconds until the IP address `source` may try to sign in again, under any user name."""
         by_name, last_s = self._by_source.get(source, (Counter[str](), now_s))
         beyond = by_name.total() - ATTEMPTS_BEFORE_BACKOFF
         return max(last_s + min(1 << beyond, MAX_SIGN_IN_BACKOFF_S) - now_s, 0.0) if beyond > 0 else 0.0

@@ -24,9 +24,9 @@ def format_event(event: Event) -> bytes:
 
 
 async def change_stream(bus: EventBus) -> AsyncIterator[bytes]:
-    """Yield a server-sent event that names the changed groups after each change in the cluster database.
+    """After each change in the cluster database, yield a server-sent event that names the affected groups.
 
-    Overview pages use it to know when to reload. Simultaneous changes are coalesced into one event.
+    The web console uses these events to reload its pages. Simultaneous changes are coalesced into one event.
     """
     seen = bus.changes
     yield b": quorate changes\n\n"
@@ -45,11 +45,10 @@ async def change_stream(bus: EventBus) -> AsyncIterator[bytes]:
 async def event_stream(
     bus: EventBus, after: str | None, kinds: frozenset[str], idle_s: float | None
 ) -> AsyncIterator[bytes]:
-    """Yield every event after the id `after`, until the client disconnects or the daemon stops.
+    """Yield every event after the event ID `after`, until the client disconnects or the daemon stops.
 
-    `kinds` filters the events; empty means all. The stream closes after `idle_s` seconds without a matching event.
-    Without `after`, the stream starts with the current position, so that a client can resume even if it has received no
-    event.
+    If `after` is None, first send the current event ID, from which the client can resume. `kinds` filters the events;
+    empty means all. The stream closes after `idle_s` seconds without a matching event.
     """
     clock = asyncio.get_running_loop()
     idle_since_s = clock.time()

@@ -1,10 +1,7 @@
 """Renders API responses as the text that the CLI prints.
 
-Users can get this text with `curl`. The CLI requests it for status commands, so that it need not import any library
-(`quorate.start`).
-
-Rendering runs in a thread, because the daemon's event loop must not block. The length is limited, because the thread
-still slows the event loop.
+The CLI's status commands request this text, so that they start quickly without importing libraries (`quorate.start`).
+Rendering runs in a thread. The text's length is limited, because that thread still slows the daemon's event loop.
 """
 
 from __future__ import annotations
@@ -22,9 +19,9 @@ MAX_TERMINAL_WIDTH: Final = 1000
 
 
 def requested_text_width(accepted: str) -> int | None:
-    """Return the terminal width requested in the `Accept` header `accepted`.
+    """Return the terminal width that the `Accept` header `accepted` requests. Raise Refused if it is invalid.
 
-    0 means text without colors, and None means JSON. Raise Refused if the width is invalid.
+    Return 0 for `text/plain` without a width (uncolored text), and None for any other media type (JSON).
     """
     kind, _, parameter = accepted.partition(",")[0].replace(" ", "").casefold().partition(";")
     if kind != "text/plain":
@@ -38,10 +35,9 @@ def requested_text_width(accepted: str) -> int | None:
 
 
 def check_text_list_size(path: str, view: ClusterView, limit: int | None) -> None:
-    """Raise Refused if the list at `path` has too many objects for a plain-text response.
+    """Raise Refused if the list at the URL `path` has too many objects for a plain-text response.
 
-    `limit` is the requested page size. The client then falls back to JSON; checking early avoids building the list
-    twice.
+    `limit` is the requested page size. After this error, the CLI requests JSON instead.
     """
     objects = {
         "/v1/cluster": len(view.stored_groups),

@@ -68,7 +68,7 @@ async def _query_unsupported(node: NodeSpec, path: str, body: bytes, /, timeout_
 def preview_response(
     context: ReadContext, route_index: int, done: Value, changed_view: ClusterView, *, has_changes: bool
 ) -> ChangeResponse:
-    """Predict the effects of an uncommitted change from `changed_view`, and return the dry-run response."""
+    """Return the response to a dry run. `changed_view` is the cluster state as it would be after the change."""
     assert isinstance(done, ChangeResult)
     route = ROUTES[route_index]
     parts = [part for part in route.path.split("/")[2:] if not part.startswith("{")]

@@ -1,6 +1,6 @@
-"""Bootstraps a cluster on several machines, by running the single-machine commands on each.
+"""Bootstraps a cluster by running `quorate cluster create` on one machine and `quorate node join` on the rest.
 
-Each step is idempotent, so the same command resumes after an interruption.
+Completed steps are skipped, so an interrupted setup can be run again.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class SetupStepFailed(Exception):
 
 
 class ClusterSetup(LocalValue):
-    """Creates a cluster from a proposal. `run` takes a machine's name, a command and its standard input."""
+    """Creates a cluster from a proposed list of nodes and networks. `run` executes a command on one machine."""
 
     name: str
     proposal: ClusterProposal

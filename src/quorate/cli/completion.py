@@ -27,9 +27,9 @@ LIST_PATHS_BY_METAVAR: Final = {
 
 
 class ObjectNameType(click.types.StringParamType):
-    """A click parameter type that completes object names from the API list at `path`.
+    """A click parameter type with shell completion for object names, fetched from the API route `path`.
 
-    Without `path`, the command's argument `kind` selects the list.
+    Without `path`, the route depends on the object class, such as `group`, in the command's `kind` argument.
     """
 
     def __init__(self, path: str = "") -> None:
@@ -53,7 +53,7 @@ class ObjectNameType(click.types.StringParamType):
 
 
 def enable_name_completion(command: click.Command) -> None:
-    """Enable name completion for parameters with a metavar such as NODE, except those naming new objects."""
+    """Enable shell completion for a command's parameters that name an existing object, such as NODE or GROUP."""
     for parameter in command.params:
         path = LIST_PATHS_BY_METAVAR.get((parameter.metavar or "").strip("[]."))
         is_new = command.name in {"create", "add"} and isinstance(parameter, click.Argument)

@@ -45,7 +45,7 @@ def run_job(session: Session, node: str, request: DatabaseJobRequest) -> Databas
 def archive_commits(session: Session, group: str, *, is_needed: bool) -> DatabaseJobStatus:
     """Make the PostgreSQL primary archive its current WAL, so that a restore gets all commits.
 
-    With `is_needed`, raise Refused if the primary is running but cannot archive.
+    Raise Refused if backups are not configured. With `is_needed`, also raise it if a running primary cannot archive.
     """
     found = session.fetch(GroupView, "groups", group)
     try:
@@ -59,14 +59,14 @@ def archive_commits(session: Session, group: str, *, is_needed: bool) -> Databas
 
 
 def confirm_adoption(group: str, node: str, directory: str) -> None:
-    """Ask the user to confirm that one node's data replaces that of all replicas. Raise Refused if not."""
+    """Ask the user to confirm that one node's data will replace that of all replicas. Raise Refused if declined."""
     echo(f"The data in {directory} on {node} will replace the data of group {group} on all nodes.", err=True)
     if prompt("To go on, type the name of the group", "--yes") != group:
         raise Refused([error("adoption_not_confirmed", group=group)])
 
 
 def require_adoptable(session: Session, group: str, node: str) -> None:
-    """Raise Refused unless the group, once stopped, could start with `node`'s data as the primary's."""
+    """Check with dry runs that the group could restart with `node`'s data as the primary. Raise Refused if not."""
     lasting = list[Problem]()
     for verb, body in (("adopt", AdoptionRequest(node=node)), ("start", None)):
         try:
@@ -78,7 +78,7 @@ def require_adoptable(session: Session, group: str, node: str) -> None:
 
 
 def adoption_commands(group: str, node: str, directory: str, done: int = 0) -> str:
-    """Return the CLI commands that restart a group with the data in `directory`, skipping the first `done`."""
+    """Return the three CLI commands that restart a group with the data in `directory`, without the first `done`."""
     steps = (
         ("group", "stop", group, "--wait"),
         ("replica", "adopt", group, "--node", node, "--directory", directory),

@@ -1,9 +1,8 @@
-"""The fork server that runs `quorate` commands on lab machines, for `lab.commands`.
+"""A fork server that runs `quorate` commands on the machines of a local test cluster (`lab.commands`).
 
-Starting Python and importing `quorate` takes several times the CPU time of most commands. So the server imports it
-once, and forks for each command. The child joins the machine's cgroup and namespaces, and forks again, because a
-process cannot change its own PID namespace. The grandchild runs the command. The child reports the exit status, and
-kills the command if the caller disconnects. The server exits together with the process that started it.
+Importing `quorate` takes longer than most commands, so the server imports it once and forks for each command. The child
+joins the machine's cgroup and namespaces. A process cannot change its own PID namespace, so a grandchild runs the
+command. The child reports the exit status, and kills the command if the caller disconnects.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Prompts for the cluster's lease duration, after a command has added the first disk or virtual machine."""
+"""Asks the user for the cluster's lease duration, which sets how long a network outage groups can survive."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from quorate.schema.objects import ClusterStatus
 
 
 def prompt_for_lease(session: Session, changed: ChangeResponse) -> ChangeResponse:
-    """If a response warns that no lease duration is chosen, prompt an interactive user to set one.
+    """Prompt an interactive user for the lease duration if the response `changed` warns that none is set.
 
-    Return the response, without that warning if the user has chosen.
+    Return the response. The warning is removed if the user has set a duration.
     """
     others = tuple(one for one in changed.warnings if one.code != "lease_not_chosen")
     if others == changed.warnings or session.as_json or session.preview:

@@ -1,4 +1,4 @@
-"""Runs the preflight check of a resource on the nodes, before a command creates or changes it."""
+"""Checks that the nodes could run a resource, before a command creates or changes the resource."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PREFLIGHT_TIMEOUT_S: Final = 4.0
 
 
 def with_preflight_warnings(changed: ChangeResponse, found: tuple[Problem, ...]) -> ChangeResponse:
-    """Add preflight warnings to a response, replacing its less specific warnings about the same properties."""
+    """Return the response with the preflight warnings `found` added, and with vaguer duplicates of them removed."""
     told = {("type_misses_something", one.where) for one in found}
     told |= {("type_misses_something", one.where.partition(".")[0]) for one in found}
     others = tuple(one for one in changed.warnings if (one.code, one.where) not in told)
@@ -29,8 +29,8 @@ def run_preflight(
 ) -> tuple[Problem, ...]:
     """Check whether the nodes could run a resource, and return a warning for each failed prerequisite.
 
-    Request errors are ignored, because the cluster rejects the change itself if it is invalid. With `needs_address`,
-    raise Refused if no node has an interface for the resource's address.
+    If the check itself fails, return no warnings: the cluster still validates the actual change. With `needs_address`,
+    raise Refused if no node has a network interface for the resource's IP address.
     """
     try:
         answer = session.cluster.request(

@@ -12,9 +12,9 @@ from quorate.model.text.formatting import printable_text
 
 
 def prompt(question: str, option: str, *, is_secret: bool = False, twice: bool = False) -> str:
-    """Prompt the user, and return the input. With `twice`, the user must enter it twice.
+    """Prompt the user, and return the input. With `twice`, the user must repeat the input.
 
-    Raise Refused at end of input, as in a script. The error suggests using `option` instead.
+    Raise Refused if there is no input, as in a script. The error names `option` as the non-interactive alternative.
     """
     unanswered = Refused([error("question_not_answered", option=option)])
     if not sys.stdin:

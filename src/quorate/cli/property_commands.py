@@ -1,6 +1,6 @@
-"""Click classes for commands that take properties, such as those of `group` and `resource`.
+"""Click classes for commands that set properties of objects, such as `quorate group set`.
 
-Some take properties as options, and others as arguments. All accept `NAME=VALUE` with and without the option.
+These commands accept both `NAME=VALUE` and `--set NAME=VALUE`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ class PropertyCommand(click.Command):
 
     @override
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Rewrite properties into the form that this command declares, then parse the arguments."""
+        """Convert between `NAME=VALUE` and `--set NAME=VALUE` as this command requires, then parse the arguments."""
         options = {name for option in self.params if isinstance(option, click.Option) for name in option.opts}
         if any(argument.nargs == -1 for argument in self.params) and "--set" not in options:
             args = [word.removeprefix("--set=") for word in args if word != "--set"]
@@ -50,7 +50,7 @@ def _option_for(word: str, options: set[str]) -> tuple[str, ...]:
 
 
 class PropertyCommandGroup(click.Group):
-    """A click group whose commands take properties. It imports the subcommands in `lazy_subcommands` lazily."""
+    """A click group whose subcommands are `PropertyCommand`s. Those in `lazy_subcommands` are imported on use."""
 
     command_class: type[click.Command] | None = PropertyCommand
 

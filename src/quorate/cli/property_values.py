@@ -23,9 +23,9 @@ _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 
 def parse_properties(option: str, given: Iterable[str], find: PropertyLookup) -> dict[str, PropertyValue]:
-    """Parse `NAME=VALUE` arguments into typed property values. Raise Refused for a secret property.
+    """Parse `NAME=VALUE` arguments into typed property values. `find` looks up a property's definition.
 
-    `NAME=` without a value restores the default of the property. `find` returns the definition of a property.
+    `NAME=` yields None, which restores the default. Raise Refused for a secret, since all users can read command lines.
     """
     texts = parse_pairs(option, given)
     known = {name: find(override_property_name(name)) for name in texts}
@@ -40,9 +40,9 @@ def parse_properties(option: str, given: Iterable[str], find: PropertyLookup) ->
 
 
 def change_properties(session: Session, kind: str, option: str, given: Iterable[str], *path: str) -> NoReturn:
-    """Set common properties of an object from `NAME=VALUE` arguments, print the result, and exit.
+    """Set properties of an object from the `NAME=VALUE` strings in `given`, print the result, and exit.
 
-    `kind` is the class of the object, and `given` contains the values of the option or argument `option`.
+    `kind` is the object's class, such as `group`. `option` names the command-line parameter in error messages.
     """
     values = parse_properties(option, given, lambda name: find_common_property(PROPERTY_SCHEMAS[kind].settable, name))
     session.finish(session.change("PATCH", *path, body=PropertyChange(properties=values)), "changed")

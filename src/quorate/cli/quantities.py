@@ -10,7 +10,7 @@ from quorate.runtime.overriding import override
 
 
 class QuantityType(click.ParamType[float]):
-    """A click parameter type that converts a duration or size to `unit`. A duration defaults to seconds."""
+    """A click parameter type that converts a duration or size to `unit`. A bare duration is read as seconds."""
 
     def __init__(self, unit: str, maximum: float = 1 << 32, *, minimum: float = 0, is_whole: bool = True) -> None:
         self._unit, self._minimum, self._maximum, self._is_whole = unit, minimum, maximum, is_whole

@@ -1,4 +1,4 @@
-"""Runs commands over ssh on machines that need not be nodes yet, for validation and cluster creation."""
+"""Runs commands on other machines over ssh, to validate the machines or to create a cluster from them."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ DEFAULT_SSH_COMMAND: Final = "ssh -o BatchMode=yes -o ConnectTimeout=10"
 
 
 def validate_hosts(_context: click.Context, _parameter: click.Parameter, hosts: tuple[str, ...]) -> tuple[str, ...]:
-    """Reject HOST arguments that ssh would parse as options, which could run arbitrary commands."""
+    """Reject HOST arguments that begin with `-`. ssh would parse them as options, which can run any command."""
     if wrong := [host for host in hosts if host.startswith("-") or host_name_of(host).startswith("-")]:
         raise Refused([error("host_is_option", where="HOST", host=quote_name(host)) for host in wrong])
     return hosts
@@ -71,7 +71,7 @@ def echo_step(text: str) -> None:
 
 
 def storage_options(storage: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the options of `quorate validate` for these shared directories and disks."""
+    """Return a `--storage PATH` option of `quorate validate` for each shared directory or disk."""
     return tuple(word for path in storage for word in ("--storage", path))
 
 
@@ -88,7 +88,7 @@ async def measure_hosts(
     *,
     reserve: bool = False,
 ) -> Measurements:
-    """Run the validation measurements on these machines and between them, or else only on this machine."""
+    """Collect the data that `quorate validate` needs about `hosts`, or about this machine if `hosts` is empty."""
     from quorate.node.validation.initiator import measure_machines
     from quorate.node.validation.responder import examine_machine
     from quorate.node.validation.session import open_command_session

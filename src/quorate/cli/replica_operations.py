@@ -81,7 +81,7 @@ def rolling_restart(session: Session, group: str) -> ChangeResponse:
 
 
 def _take_steps(session: Session, group: str, primary: str, steps: list[str]) -> ChangeResponse:
-    """Run the steps until one does not complete. Completed steps are removed from `steps`, except the last."""
+    """Run the steps of a rolling restart until one does not complete. Return the last response."""
     again = ""
     while True:
         if steps[0] == _SWITCHOVER:
@@ -135,7 +135,7 @@ def _state(found: ReplicationView, node: str) -> str:
 
 
 async def _with_progress(request: Callable[[], ChangeResponse], own: Session, group: str, node: str) -> ChangeResponse:
-    """`own` is a second session, which polls the replica's state while the request blocks."""
+    """Run the blocking `request` in a thread. Meanwhile, poll and print the replica's state with session `own`."""
     waiting, said = start_thread(request, daemon=True), "in sync"  # Ctrl-C must not wait for this thread
     with contextlib.closing(own):
         while not (await asyncio.wait({waiting}, timeout=PROGRESS_INTERVAL_S))[0]:

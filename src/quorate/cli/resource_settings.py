@@ -1,4 +1,4 @@
-"""The options and values with which commands set the properties of a resource."""
+"""Defines and parses the command-line options that set the properties of a resource."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ HEALTH_CHECK_HELP: Final = (
 
 
 def common_property_options(function: Callable[..., None]) -> Callable[..., None]:
-    """Add one option for each common resource property, such as `--restart-delay-ms` or `--RestartDelay`.
+    """Add an option for each property that all resources have, such as `--restart-delay-ms`.
 
-    The help shows only `--health-check`. `quorate config show resource` describes all of them.
+    All of these options except `--health-check` are hidden from the help text.
     """
     for definition in reversed(RESOURCE_PROPERTIES):
         names = {f"--{definition.name.replace('_', '-')}", f"--{definition.reference_alias}"} - {"--"}
@@ -38,8 +38,8 @@ def common_property_options(function: Callable[..., None]) -> Callable[..., None
 def property_lookup_for_type(session: Session, type_name: str) -> Callable[[str], PropertyDefinition | None]:
     """Return a function that looks up the property definitions of a resource type by name.
 
-    The cluster is queried first, because importing a type is slow. If the responding node lacks the type, the local one
-    is used. If there is none either, the function always returns None.
+    The definitions come from the cluster, or else from this machine's copy of the type, which is slow to import. If
+    neither has the type, the returned function always returns None.
     """
     try:
         shown = session.fetch(TypeView, "resource-types", type_name)
@@ -58,9 +58,9 @@ def property_lookup_for_type(session: Session, type_name: str) -> Callable[[str]
 
 
 def property_lookup_for_resource(session: Session, name: str) -> Callable[[str], PropertyDefinition | None]:
-    """Return a function that looks up the property definitions of an existing resource's type by name.
+    """Return a function that looks up a property definition by name, for the type of the resource `name`.
 
-    If the resource does not exist, the function always returns None.
+    If the resource does not exist, the returned function always returns None.
     """
     try:
         current = session.fetch(ResourceView, "resources", name)
@@ -75,10 +75,10 @@ def parse_resource_properties(
     options: dict[str, str | None],
     find: Callable[[str], PropertyDefinition | None],
 ) -> tuple[dict[str, PropertyValue], dict[str, PropertyValue]]:
-    """Parse a resource's property arguments into (type-specific, common) values. Raise Refused.
+    """Parse a resource's property arguments. Return the type-specific values and the common values.
 
-    `given` holds `NAME=VALUE` of either kind, `secrets` holds `NAME=FILE`, and `options` the options for common
-    properties.
+    `given` holds `NAME=VALUE` strings, and `secrets` holds `NAME=FILE` strings. `options` holds the values of options
+    such as `--health-check`. Raise Refused if an argument is invalid.
     """
 
     def find_shared(name: str) -> PropertyDefinition | None:

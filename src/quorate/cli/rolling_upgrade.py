@@ -1,4 +1,4 @@
-"""The rolling upgrade: upgrades one node at a time, and waits for redundancy before each."""
+"""Upgrades a cluster one node at a time. Before each node, it waits until the cluster can spare that node."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _OPERATOR: Final = re.compile(r"\|\|?|&&?|\d?>>?|<|.*;")
 
 
 def unknown_placeholders(command: str) -> list[str]:
-    """Return the placeholders of a command that are neither `{node}` nor `{address}`."""
+    """Return the placeholders in a command template other than the supported `{node}` and `{address}`."""
     return [name for name in _PLACEHOLDER.findall(command) if name not in {"node", "address"}]
 
 
@@ -52,7 +52,7 @@ class RollingUpgrade(LocalValue):
     say: Callable[[str], None]
 
     def order(self) -> list[NodeView]:
-        """Return the nodes in the order of the upgrade. The coordinator comes last, so that it changes only once."""
+        """Return the nodes in upgrade order. The coordinator (cluster leader) is last, so its role moves only once."""
         status = self.session.fetch(ClusterStatus, "cluster")
         return sorted(status.nodes, key=lambda node: (node.name == status.coordinator, node.number))
 
@@ -77,7 +77,7 @@ class RollingUpgrade(LocalValue):
         self.say(f"{node.name}: up again")
 
     def _upgrade_in_place(self, name: str) -> None:
-        """Raise Refused if the node keeps its previous version."""
+        """Upgrade a node while its groups keep running. Raise Refused if the upgrade does not complete."""
         self.say(f"{name}: continues with the installed version; its groups run on")
         self.session.wait_s, began_s = self.timeout_s, time.monotonic()
         changed = self.session.change("POST", "nodes", name, "upgrade")
@@ -135,7 +135,7 @@ class RollingUpgrade(LocalValue):
         self.session.change("POST", "nodes", name, "resume", body=ResumeRequest())
 
     def _wait(self, name: str, what: str, condition: Callable[[], bool], why: Callable[[], str] = str) -> None:
-        """Raise Refused on timeout."""
+        """Poll until `condition` is true. Raise Refused on timeout."""
         began_s = time.monotonic()
         while not _try(condition):
             if time.monotonic() > began_s + self.timeout_s:
@@ -148,7 +148,7 @@ def _aborted_error(node: str, why: str, began_s: float) -> Refused:
 
 
 def _try(condition: Callable[[], bool]) -> bool:
-    """Treat a failed request as False, because the responding node may be the one that restarts."""
+    """Return `condition()`, or False if its API request fails, as it can while a node restarts."""
     try:
         return condition()
     except CallFailed:
@@ -156,7 +156,7 @@ def _try(condition: Callable[[], bool]) -> bool:
 
 
 def upgrade_blockers(status: ClusterStatus, loss: Preview, name: str) -> list[str]:
-    """Return the reasons why a node cannot be taken down now, if any. `loss` predicts its failure."""
+    """Return the reasons why node `name` cannot be stopped now. `loss` is the predicted effect of losing it."""
     others = [node.name for node in status.nodes if node.name != name and node.state not in {"up", "paused"}]
     found = [f"{join_names(others)} {'is' if len(others) == 1 else 'are'} not up"] if others else []
     unserved = [group.name for group in status.groups if group.desired_state == "online" and group.state != "online"]

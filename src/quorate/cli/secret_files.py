@@ -58,9 +58,9 @@ def token_options(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def read_join_token(value: str | None, path: str | None) -> str:
-    """Return the join token from the argument or the file. For `-`, prompt or read standard input.
+    """Return the join token from the argument `value` or the file `path`. For `-`, prompt or read standard input.
 
-    Raise Refused unless exactly one of them is given.
+    Raise Refused unless exactly one of `value` and `path` is given.
     """
     if (value is None) == (path is None):
         raise Refused([error("token_not_given_once")])
@@ -84,9 +84,9 @@ def passphrase_options(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, new: bool = False) -> str:
-    """Derive a backup's encryption key from the user's passphrase. Return "" if none is given.
+    """Derive a backup's encryption key from the user's passphrase. Return "" if there is no passphrase.
 
-    Raise Refused if the passphrase is unusable.
+    Raise Refused if no key can be derived.
     """
     if path is not None:
         refuse_options("with --passphrase-file", "ask")

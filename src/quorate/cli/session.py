@@ -1,4 +1,4 @@
-"""What all commands share: common options, the connection, output and exit statuses.
+"""The `Session` of a CLI command, and decorators that add the options which many commands share.
 
 Slow modules are imported only when a command runs, so that `--help` and completion are fast.
 """
@@ -98,9 +98,9 @@ class Session:
         ).response
 
     def mark_read_only(self, condition: str, *names: str) -> None:
-        """Mark this invocation of a modifying command as read-only.
+        """Declare that a command which can change the cluster only reads in this invocation.
 
-        Raise Refused if it has an option that only applies to changes, such as --wait, or one of those in `names`.
+        Raise Refused if the user gave an option that only applies to changes, such as --wait, or an option in `names`.
         """
         refuse_options(condition, "preview", "reason", "wait", "timeout_s", *names)
         self.warns_if_outdated = True
@@ -179,9 +179,9 @@ def _run_with_error_handling(session: Session, function: Callable[[], R]) -> R:
 
 
 def reject_empty(context: click.Context, parameter: click.Parameter, value: T) -> T:
-    """A click callback that rejects an empty value for an option whose absence has a meaning.
+    """A click callback that rejects an empty option value, or one with only commas and spaces.
 
-    An empty value usually comes from an unset shell variable. In a list of names, `$A,$B` then becomes a comma.
+    Such a value usually comes from an unset shell variable, and must not be mistaken for an omitted option.
     """
     given = value if isinstance(value, tuple) else (value,)
     is_empty = not all(str(entry).strip(" ,") for entry in given)
@@ -270,7 +270,7 @@ def ignore_locked_option(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def refuse_options(condition: str, *names: str) -> None:
-    """Raise Refused if the user gave any of the parameters `names`, which have no effect under `condition`."""
+    """Raise Refused if the user gave an option in `names`. `condition`, such as "with --after", is for the error."""
     context = click.get_current_context()
     given = [
         option.opts[0] if isinstance(option, click.Option) else option.human_readable_name.strip("[].")
@@ -291,7 +291,7 @@ def chosen_flag(**flags: bool) -> str:
 
 
 def require_argument(value: T | None, argument: str) -> T:
-    """Return an argument that only some forms of a command need. Raise Refused if it is missing."""
+    """Return `value`, or raise Refused if it is None. For arguments that are required only with some options."""
     if value is None:
         raise Refused([error("argument_missing", command=click.get_current_context().command_path, argument=argument)])
     return value

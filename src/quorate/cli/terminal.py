@@ -1,8 +1,7 @@
-"""Prints all output of the CLI.
+"""Prints the output of the CLI, with control characters and unencodable characters replaced.
 
-No other module prints, except `quorate.start`, whose text the daemon has sanitized. Names, reasons and program output
-are untrusted, so all text is sanitized first (`model.text.formatting`). Characters that the terminal cannot show are
-replaced.
+Object names and program output are untrusted, so all text is sanitized (`model.text.formatting`). The only other module
+that prints is `quorate.start`, whose text the daemon has already sanitized.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ def echo(text: str, *, err: bool = False) -> None:
 
 
 def echo_file_content(text: str) -> None:
-    """Write a file's content to standard output. It is sanitized only for a terminal, so pipes get it intact."""
+    """Write a file's content to standard output. Control characters are replaced only if that is a terminal."""
     if sys.stdout.isatty():
         echo(text.rstrip("\n"))
     else:
@@ -60,7 +59,7 @@ def print_page(page: Page) -> None:
 
 
 def echo_progress(text: str) -> None:
-    """Overwrite the current line of standard error with a progress message, if it is a terminal."""
+    """Overwrite the current line of standard error with a progress message. Do nothing without a terminal."""
     if sys.stderr.isatty():
         click.echo(f"\r{printable_text(text)}", nl=False, err=True)
 

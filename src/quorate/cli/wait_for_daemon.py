@@ -1,7 +1,7 @@
-"""Waits while the local daemon is starting, so that a command does not report that no node runs here.
+"""Waits for a local daemon that is still starting, so that a command does not fail with "no node runs here".
 
-Other nodes see a starting node shortly before it accepts commands, because it opens its sockets only when its lease is
-safe. A command that a script sends at that moment must still reach the cluster.
+Other nodes can show a node as up shortly before its daemon opens the API socket. A script may send a command during
+that gap.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ POLL_INTERVAL_S: Final = 0.05
 
 
 def wait_for_daemon(file_paths: FilePaths, *, pause: Callable[[float], None] = time.sleep) -> None:
-    """Wait until the local daemon accepts connections, at most `START_TIMEOUT_S`, if a node runs here."""
+    """If a node is starting on this machine, wait up to `START_TIMEOUT_S` until its daemon accepts connections."""
     attempts = 0
     while (
         not _listens(file_paths.daemon_socket)
@@ -50,7 +50,7 @@ def _node_runs(file_paths: FilePaths) -> bool:
 
 
 def _is_unit_active() -> bool:
-    """Covers the time before the sentinel has its lock: after `systemctl start`, a crash or a drill."""
+    """Return True if the systemd unit `quorate` is active or activating."""
     from quorate.runtime.child_programs import ChildProgram
 
     if not Path("/run/systemd/system").exists():

@@ -1,9 +1,7 @@
-"""Waits until a node has stopped or restarted, which the node cannot report itself.
+"""Waits until a node has stopped or restarted. A stopped node cannot respond, so its stop must be inferred.
 
-The command keeps sending requests to the node, and their errors show whether it has stopped.
-
-On the local machine, a node has stopped when its sentinel has exited, because the sentinel exits last. From another
-machine, only a refused connection proves it, because a timeout can be a network fault.
+A local node has stopped when its supervisor process (the sentinel) has exited, because that process exits last. A
+remote node has stopped when its machine refuses connections. A timeout proves nothing: it can be a network fault.
 """
 
 from __future__ import annotations
@@ -34,7 +32,7 @@ def wait_and_finish(session: Session, changed: ChangeResponse, done: str, has_en
 
 
 def has_node_stopped(session: Session, *, here: bool) -> bool:
-    """Return True if the node that this session talks to has stopped. `here` means that it is local."""
+    """Return True if the session's node has stopped. `here` is True if that node is on this machine."""
     try:
         session.fetch(WhoAmI, "me")
     except CallFailed as problem:
@@ -43,7 +41,7 @@ def has_node_stopped(session: Session, *, here: bool) -> bool:
 
 
 def has_node_restarted(session: Session, name: str, previous: str) -> bool:
-    """Return True if the node has rejoined the cluster since its incarnation `previous`."""
+    """Return True if the node is up with an incarnation (an id that changes at each join) other than `previous`."""
     try:
         node = session.fetch(NodeView, "nodes", name)
     except CallFailed:  # the responding node may be the one that restarts
@@ -52,7 +50,7 @@ def has_node_restarted(session: Session, name: str, previous: str) -> bool:
 
 
 def error_proves_stopped(problem: CallFailed, *, here: bool) -> bool:
-    """Return True if a failed request proves that the node has stopped. `here` means that it is local."""
+    """Return True if a failed request proves that the node has stopped. `here`: the node is on this machine."""
     if here:
         return not is_locked(FilePaths.from_environment().sentinel_lock)
     cause: BaseException | None = problem

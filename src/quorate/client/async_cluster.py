@@ -1,6 +1,6 @@
-"""The asyncio client: the cluster's objects, its events, and changes that can be waited for.
+"""The asyncio client, which reads, watches and changes a cluster through the REST API.
 
-`client.cluster` has the same methods as a blocking client.
+`client.cluster` provides a blocking client with the same methods.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ LONG_POLL_TIMEOUT_S: Final = 15.0
 
 
 def is_idempotent(path: Sequence[str]) -> bool:
-    """Return True if a modifying request to this API path can be retried safely, using a change id.
+    """Return True if a modifying request to this API path can be retried safely with the same idempotency key.
 
-    The stop or restart of a node cannot: that node executes the request itself, and cannot be sent it again.
+    Only stopping or restarting a node cannot be retried, because that node handles the request itself and then exits.
     """
     return path[0] != "nodes" or path[-1] not in {"stop", "restart"}
 
@@ -125,8 +125,8 @@ class AsyncCluster:
     async def groups(self, *, text: str = "", after: str = "", limit: int | None = None) -> tuple[GroupView, ...]:
         """Return all groups with their resources, sorted by name.
 
-        `text` selects groups whose names contain this text. With `limit`, return only this number of groups: the first
-        ones, or those that follow the group `after`.
+        `text` selects the groups whose names contain it. For paging, `limit` is the maximum number of groups, and
+        `after` is the last group of the previous page.
         """
         query = _page_query(text=text, after=after, limit=limit)
         return (await self.fetch(GroupList, "groups", query=query)).groups
@@ -136,7 +136,7 @@ class AsyncCluster:
         return await self.fetch(GroupView, "groups", name)
 
     async def resources(self, *, text: str = "", after: str = "", limit: int | None = None) -> tuple[ResourceView, ...]:
-        """Return the resources of all groups, sorted by name. `groups` describes the parameters."""
+        """Return the resources of all groups, sorted by name. The parameters are the same as for `groups()`."""
         query = _page_query(text=text, after=after, limit=limit)
         return (await self.fetch(ResourceList, "resources", query=query)).resources
 
@@ -169,11 +169,11 @@ class AsyncCluster:
     ) -> AsyncGenerator[Event]:
         """Yield events as they happen, reconnecting if the connection is lost.
 
-        The first event has the kind `reconnected`. After this event, read the objects that you need. An event of this
-        kind also comes later if events may have been missed.
+        An event of the kind `reconnected` means that events may have been missed: reread the objects that you need.
+        Without `after`, the first event is always of this kind.
 
-        `kinds` selects kinds of events. With `after`, the watch resumes after the event with this id. It ends if no
-        event comes for `idle_s` seconds. Without `idle_s`, it never ends.
+        `kinds` selects kinds of events. `after` is the id of an event after which to resume. With `idle_s`, the watch
+        ends when no event has come for that many seconds.
         """
         return self._connection.events(after, kinds, idle_s, reconnects=True)
 
@@ -182,10 +182,10 @@ class AsyncCluster:
     async def start_group(
         self, name: str, *, to: str = "", accept_loss: bool = False, reason: str = "", preview: bool = False
     ) -> AsyncPendingChange:
-        """Start a group and keep it online. With `to`, start it on this node.
+        """Start a group and keep it online. `to` names the node on which to start it.
 
-        With `accept_loss`, a replicated group continues without its missing replicas, and can lose changes. The history
-        shows `reason`. With `preview`, nothing is changed, and `AsyncPendingChange.preview` shows the effects.
+        With `accept_loss`, a replicated group starts even if replicas are missing, which can lose data. `reason` is
+        saved in the change history. `preview` requests a dry run, whose result is in `AsyncPendingChange.preview`.
         """
         query = {**({"to": to} if to else {}), **({"accept_loss": "true"} if accept_loss else {})}
         return await self.change("POST", "groups", name, "start", query=query, reason=reason, preview=preview)
@@ -213,7 +213,7 @@ class AsyncCluster:
     async def register_type(
         self, name: str, code: str, *, reason: str = "", preview: bool = False
     ) -> AsyncPendingChange:
-        """Register a resource type for all nodes, or replace its code. Wait for the change before you use the type."""
+        """Register a resource type on all nodes, or replace its code. Call `wait()` on the result before using it."""
         return await self.change("PUT", "resource-types", name, body={"code": code}, reason=reason, preview=preview)
 
     async def unregister_type(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncPendingChange:
@@ -246,9 +246,9 @@ class AsyncCluster:
     ) -> AsyncPendingChange:
         """Change the cluster through any route that returns a `ChangeResponse`.
 
-        `path` has the parts of the route after `/v1`, and `body` is a request in `quorate.schema`. With `wait_s`, the
-        response comes when the change has taken effect, or after this number of seconds. The stop or restart of a node
-        cannot be waited for later.
+        `path` has the parts of the route after `/v1`, and `body` is a request in `quorate.schema`. With `wait_s`, wait
+        up to that many seconds for the change to take effect. For a node's stop or restart, this is the only way to
+        wait: `wait()` on the result cannot resend the request.
         """
         parameters = dict(query or {})
         if reason:
@@ -290,7 +290,7 @@ class AsyncCluster:
         query: Mapping[str, str] | None = None,
         timeout_s: float = RESPONSE_TIMEOUT_S,
     ) -> V:
-        """Send a request to any other route, such as one that creates a token, and return the response.
+        """Send a request that fits neither `fetch` nor `change`, such as creating a token. Return the response.
 
         The request is never retried. `fetch` describes the parameters.
         """

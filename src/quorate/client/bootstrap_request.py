@@ -28,8 +28,8 @@ V = TypeVar("V", bound=Value)
 def post_once(url: str, tls: ssl.SSLContext, path: str, body: Value, kind: type[V], *, server_name: str = "") -> V:
     """Send one POST request on a new connection, and return the response.
 
-    Raise Refused or CallFailed. `server_name` is the name for which the server's certificate must be valid, if it is
-    not the host of `url`.
+    The server's certificate must be valid for `server_name`, which defaults to the host of `url`. Raise Refused or
+    CallFailed.
     """
     request = HttpRequest(
         "POST",

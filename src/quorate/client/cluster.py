@@ -1,7 +1,7 @@
 """The blocking client, for programs without asyncio.
 
-`client.async_cluster` documents every method. Here, each method runs the coroutine of the same name. With a
-`BlockingTransport`, these coroutines block instead of suspending.
+Each method runs the coroutine of the same name in `client.async_cluster`, where it is documented. No event loop is
+needed, because the coroutines use a `BlockingTransport` and never suspend.
 """
 
 from __future__ import annotations
@@ -98,7 +98,7 @@ class Cluster:
     ) -> None:
         """Prepare the connection, but send nothing yet. `open_cluster` describes `retry_for_s`.
 
-        `on_outdated` is called with the reason if a new connection leads to a node whose data is stale.
+        If the client connects to a node whose cluster state is stale, it calls `on_outdated` with the reason.
         """
         self._on_outdated = on_outdated
         self._endpoints = tuple(endpoints)
@@ -156,7 +156,7 @@ class Cluster:
     ) -> Generator[Event]:
         """Yield events as they happen. `AsyncCluster.watch` describes the parameters.
 
-        Without `reconnects`, the watch ends with the connection.
+        If `reconnects` is False, the watch ends when the connection is lost.
         """
         events = self._connection.events(after, kinds, idle_s, reconnects=reconnects)
 

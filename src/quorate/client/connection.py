@@ -1,9 +1,9 @@
 """Choose the node for each request, and retry if the node does not respond.
 
-A query is retried, on the same node or another. A change is retried only if it has an id, because the cluster then
-makes it at most once (decision 0190).
+Read-only requests are retried, on the same node or another. Modifying requests are retried only if they have an
+idempotency key, so that the cluster executes them at most once (decision 0190).
 
-The functions are coroutines. With `BlockingTransport` they never suspend, so programs without asyncio can use them too.
+The methods are coroutines, but never suspend with a `BlockingTransport`, so they also work without asyncio.
 """
 
 from __future__ import annotations
@@ -84,14 +84,14 @@ class _RetryState(MutableState):
     """The nodes that are not tried again before the next pause."""
 
     def add(self, failure: CallFailed) -> None:
-        """Record a failure. If the outcome of the request was unknown once, later failures do not change that."""
+        """Record a failed attempt. An earlier OutcomeUnknown is kept, because that attempt may have succeeded."""
         if self.failure is None:
             self.end_s = time.monotonic() + self.retry_for_s
         if not isinstance(self.failure, OutcomeUnknown):
             self.failure = failure
 
     def reset(self) -> None:
-        """Allow all nodes to be tried again. Raise the failure if the retry period is over."""
+        """Allow all nodes to be tried again. Raise the recorded failure if the retry period is over."""
         if self.failure is not None and time.monotonic() >= self.end_s:
             raise self.failure
         self.lost.clear()
@@ -158,8 +158,8 @@ class Connection:
     ) -> V:
         """Send a request, and return the decoded response. Raise Refused or CallFailed.
 
-        `is_idempotent` says that the cluster makes the change only once, however often it gets the request. `changes`
-        is false if the request is read-only.
+        `changes` is False for a read-only request. If the response is lost, the request is resent only if it is
+        read-only or `is_idempotent` is True.
         """
         content = encode(body) if body is not None else None
         request = Request(method=method, path=path, query=query or {}, content=content, timeout_s=timeout_s)
@@ -200,9 +200,8 @@ class Connection:
     ) -> AsyncGenerator[Event]:
         """Yield every event after the event with the id `after`. Raise Refused or CallFailed.
 
-        Without `after`, the first event is `reconnected`, and every new event follows. With `reconnects`, the events
-        continue after the last one if the connection is lost. Without `reconnects`, the function ends when the node
-        ends the stream. The function always ends if no event comes for `idle_s` seconds.
+        Without `after`, yield a `reconnected` event, and then all new events. If the connection is lost, resume the
+        stream only if `reconnects` is True. With `idle_s`, stop when no event has come for that many seconds.
         """
         query = {"kinds": ",".join(kinds)} if kinds else {}
         if idle_s is not None:
@@ -242,7 +241,7 @@ class Connection:
             await self._link_type.pause(RECONNECT_DELAY_S)
 
     async def _acquire(self, attempts: _RetryState) -> _NodeConnection:
-        """Raise the request's failure if no node responds within the retry period."""
+        """Return a connection to a node. Raise CallFailed if no node responds within the retry period."""
         while True:
             if self._is_closed:
                 raise RuntimeError("the connection to the cluster is closed")
@@ -335,7 +334,7 @@ class Connection:
 def _who_am_i(response: Response, endpoint: Endpoint) -> WhoAmI:
     """Decode a node's response to `GET /v1/me`.
 
-    If the node refuses it, the actual request will be refused too, and that response will say why.
+    For an error response, return an empty identity: the caller's next request will fail with the actual reason.
     """
     try:
         return decode(response.content, WhoAmI, "response")
@@ -349,10 +348,10 @@ def _who_am_i(response: Response, endpoint: Endpoint) -> WhoAmI:
 async def _renew_context(
     endpoint: Endpoint, me: WhoAmI, post: Callable[[str, Value], Awaitable[bytes]]
 ) -> ClientContext | None:
-    """Save the new addresses, public keys and certificate in the user's context, if they have changed.
+    """Update the node addresses, public keys and client certificate in the user's saved connection settings.
 
-    Return the context, or None if there is none. `me` is the node's response to `GET /v1/me`. `post` sends a request to
-    a path and returns the response body, and can raise OSError.
+    Return these settings, or None if the endpoint has none. `me` is the node's response to `GET /v1/me`. `post` sends
+    the request that renews the certificate.
     """
     context, directory = endpoint.context, endpoint.context_directory
     if context is None or directory is None or not me.servers:
@@ -377,7 +376,7 @@ async def _renew_context(
 async def _with_new_certificate(
     context: ClientContext, post: Callable[[str, Value], Awaitable[bytes]]
 ) -> ClientContext:
-    """Raise CorruptData or OSError if the renewal fails."""
+    """Return the client context with a renewed certificate. Raise CorruptData or OSError on failure."""
     from quorate.adapters import pki
 
     request = pki.create_csr(context.key.encode(), "user").decode()

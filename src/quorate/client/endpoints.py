@@ -1,7 +1,7 @@
-"""Find the endpoints of a cluster.
+"""Find the API endpoints of a cluster.
 
-The client uses the first of these that exists: the given endpoint, QUORATE_ENDPOINT, the socket of the local daemon, a
-saved context.
+The client uses the first of these that exists: the endpoint that the caller gave, the QUORATE_ENDPOINT environment
+variable, the socket of the local daemon, a saved context (addresses and credentials, as in kubeconfig).
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ DEFAULT_PORT: Final = 7400
 
 
 class Endpoint(LocalValue):
-    """One way to reach the cluster: a Unix socket, or an address with the certificate for it."""
+    """An API endpoint of the cluster: a Unix socket, or a URL with the client's credentials."""
 
     url: str
     socket: Path | None = None
@@ -41,7 +41,7 @@ class Endpoint(LocalValue):
 
 
 def local_socket(given: str = "") -> Path | None:
-    """Return the socket of the local daemon, or None if the user chose another endpoint or a context."""
+    """Return the local daemon's socket, or None if `given` or an environment variable selects another endpoint."""
     if given or os.environ.get(ENDPOINT_ENV_VAR) or os.environ.get(CONTEXT_ENV_VAR):
         return None
     return _root() / "run/quorate/service.sock"
@@ -103,9 +103,9 @@ def context_endpoints(context: ClientContext, directory: Path) -> list[Endpoint]
 
 
 def _is_address(text: str, contexts: Mapping[str, ClientContext]) -> bool:
-    """Return True if the text is an endpoint. A bare host name is one only if a saved context knows it.
+    """Return True if `text` is an address, not a cluster name. A bare host name must occur in a saved context.
 
-    Otherwise a mistyped cluster name could lead to another cluster.
+    Otherwise a mistyped cluster name could be taken for a host of another cluster.
     """
     known = {urlsplit(url).hostname for context in contexts.values() for url in context.endpoints}
     return _is_socket(text) or "." in text or ":" in text or text.casefold() in known

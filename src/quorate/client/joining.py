@@ -1,7 +1,7 @@
-"""Request to join a cluster, after verifying that this cluster issued the token.
+"""Ask a cluster to admit this machine, after verifying that the cluster issued the join token.
 
-A first, untrusted connection fetches the server's certificate chain. One certificate in it must have the fingerprint
-from the token. A second connection then trusts only that certificate as its CA.
+A first, unverified TLS connection fetches the server's certificate chain. One certificate in the chain must match the
+fingerprint in the token. The join request then uses a second connection, with that certificate as the only CA.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ RETRY_DELAY_S: Final = 1.0
 
 
 class _UnknownCa(OSError):
-    """Raised if the responding node belongs to another cluster, or if its cluster has newer keys than the token."""
+    """Raised if a node's CA does not match the join token: the cluster is another one, or has rotated its CA."""
 
 
 def enroll(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
@@ -46,7 +46,7 @@ def enroll_witness(token: JoinToken, request: WitnessJoinRequest) -> WitnessJoin
 
 
 class _OutsideValidityPeriod(OSError):
-    """A node's certificates match the token, but are outside their validity period by the local clock."""
+    """Raised if a node's certificates match the join token, but are expired or not yet valid by the local clock."""
 
     def __init__(self, now: str, begin: str, end: str) -> None:
         super().__init__(f"its certificate is valid from {begin} to {end}")
@@ -54,10 +54,10 @@ class _OutsideValidityPeriod(OSError):
 
 
 def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -> V:
-    """Send the request to the first node of the token that responds.
+    """Send the request to the first responding node among those listed in the join token.
 
-    First fetch the CA of every node. If the nodes disagree, one of them may have been evicted. This machine could then
-    join the evicted node, and reveal the token's secret to it.
+    First fetch the CA of every listed node, and fail if any does not match the token. The nodes that still match may
+    have been evicted, and must not learn the token's secret.
     """
     with ThreadPoolExecutor(len(token.endpoints) or 1) as threads:
         found = list(threads.map(partial(_find_ca, token.fingerprint), token.endpoints))
@@ -93,9 +93,9 @@ def _find_ca(fingerprint: bytes, endpoint: tuple[str, int]) -> str | OSError:
 
 
 def _pinned_ca(host: str, port: int, fingerprint: bytes) -> str:
-    """Return the node CA's certificate, if the server presents one with this fingerprint.
+    """Fetch the server's certificate chain, and return the certificate with this fingerprint in PEM format.
 
-    This connection is not trusted. It only fetches the certificate against which the next connection is verified.
+    The connection is not verified. Raise `_UnknownCa` if no certificate matches.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.sslsocket_class = TlsSocket
@@ -135,9 +135,9 @@ def _server_chain(tls: ssl.SSLSocket) -> list[bytes]:
 def enroll_with_retry(
     token: JoinToken, request: EnrolmentRequest, say: Callable[[str], None], pause: Callable[[float], None]
 ) -> EnrolmentResponse:
-    """Join the cluster as a node, retrying during its cooldown after an eviction.
+    """Join the cluster as a node. Keep retrying while the cluster refuses joins shortly after an eviction.
 
-    Raise Refused or CallFailed. `say` reports the wait to the user, and `pause` sleeps.
+    Raise Refused or CallFailed. `say` prints a message for the user, and `pause` sleeps.
     """
     reported = False
     while True:

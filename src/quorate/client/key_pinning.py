@@ -1,7 +1,7 @@
-"""Public key pinning: connect by TLS only to nodes whose public keys a saved context contains.
+"""Public key pinning: connect by TLS only to nodes whose public keys the client has saved (decision 0151).
 
-The public keys identify the nodes (decision 0151). A CA cannot, because an evicted node could sign certificates with
-the CA's key. And after the CA was replaced, a client that had been offline could not tell a node from an impostor.
+Trusting the cluster's CA would not be enough, because an evicted node still has the CA's key. The cluster replaces its
+CA after an eviction, but a client that was offline would not know the new CA.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """HTTP connections to one node.
 
-`BlockingTransport` is for programs without asyncio, and `client.async_transport` for programs with it. Both have the
-same methods, so that `client.connection` can use either. The methods of `BlockingTransport` are coroutines that never
-suspend.
+`BlockingTransport` is for programs without asyncio. Its methods are coroutines that never suspend, so that
+`client.connection` can use it in place of `client.async_transport.AsyncTransport`.
 """
 
 from __future__ import annotations
@@ -133,9 +132,9 @@ class BlockingTransport:
 
 
 class LineSplitter:
-    """Splits a stream into lines.
+    """Splits a byte stream into lines, at line feeds only.
 
-    Only a line feed ends a line. `iter_lines` of httpx2 also ends lines at other characters, which texts may contain.
+    `iter_lines` of httpx2 is unsuitable: it also splits at other line separators, which can occur in the payload.
     """
 
     def __init__(self) -> None:
@@ -143,7 +142,7 @@ class LineSplitter:
         """The bytes after the last line feed. An error response has no line feed, so it ends up here."""
 
     def split(self, chunk: bytes) -> list[bytes]:
-        """Return the lines that are complete with this chunk. Raise NoResponse if a line is too long."""
+        """Add a chunk, and return the lines that it completes. Raise NoResponse if a line is too long."""
         *lines, self.rest = (self.rest + chunk).split(b"\n")
         if len(self.rest) > MAX_LINE_BYTES:
             raise NoResponse(f"a line of the response is longer than {MAX_LINE_BYTES} bytes")

@@ -1,8 +1,7 @@
-"""Time in the cluster's time zone, for decisions and messages. Time windows depend on the local hour.
+"""Convert and format times in the cluster's time zone, for placement decisions and messages.
 
-Only the coordinator knows how long nodes have been up (`node.daemon.decisions.coordinator`). Explanations and
-forecasts treat every node as if it had just come up. So they can show a group waiting for a stable node, although the
-coordinator knows that this wait is over.
+Placement decisions also depend on node uptimes, which only the coordinator (the leader node) tracks. Explanations and
+forecasts assume an uptime of zero, so they can show a failback delay that has already passed.
 """
 
 from __future__ import annotations
@@ -34,7 +33,7 @@ def decision_time_at(
     up_since_s: Mapping[int, float],
     joining_since_s: Mapping[int, float] = NO_NODE_TIMESTAMPS,
 ) -> DecisionTime:
-    """Build the time inputs of placement decisions, such as the local hour, for the Unix time `wall_s`."""
+    """Return the time data for placement decisions (local hour, node uptimes) at the Unix time `wall_s`."""
     zone = load_time_zone(view.cluster_spec.time_zone)
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     left = timedelta(hours=1) - timedelta(minutes=local.minute, seconds=local.second, microseconds=local.microsecond)

@@ -1,7 +1,7 @@
 """Decide whether a failover drill may begin, when it has finished, and when to abort it (decision 0189).
 
-A drill begins only if the whole cluster is healthy, and if the forecast says that no group would stay offline. So it
-can cause interruptions, but no lasting outage.
+A drill injects a failure on purpose. It begins only if the cluster is healthy, and if a simulation shows that no group
+would stay offline.
 """
 
 from __future__ import annotations
@@ -92,7 +92,7 @@ def _undrainable_group_problems(view: ClusterView, drill: Drill, decision_time: 
 
 
 def _not_ready_reason(view: ClusterView, node: int, wall_s: float, drilled: int = 0) -> str | None:
-    """Ignores suspicions raised by the node `drilled`, which may receive no heartbeats during the drill."""
+    """Return why `node` is not ready for a drill, or None. Suspicions raised by the node `drilled` are ignored."""
     obstacle = node_obstacle(view, node, wall_s)
     if obstacle is not None:
         return format_reason(view, obstacle)

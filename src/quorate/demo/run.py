@@ -1,6 +1,6 @@
-"""Runs a demo: starts a real cluster, injects failures step by step, prints a timeline and checks each step.
+"""Run a demo: start a real cluster, inject failures step by step, print a timeline and check each step.
 
-`demo.__main__` and `demo.two_nodes` define the steps. The prober, not this module, measures the downtime.
+`demo.__main__` and `demo.two_nodes` define the steps. A separate client process measures the downtime.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ LAB_NAME = "demo"
 
 
 class Demo:
-    """A demo with its lab, its timeline and its failed checks. A subclass defines the steps."""
+    """Base class of demos: holds the test cluster and the failed checks. A subclass defines the steps."""
 
     nodes = 3
     quorum = ""

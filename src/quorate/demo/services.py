@@ -57,7 +57,7 @@ INSERT_SQL: Final = "insert into written (node) values (trim(pg_read_file('/etc/
 
 @dataclass(frozen=True, slots=True)
 class DemoService:
-    """A service of the demo: its group, the last octet of its address, its port, and how it is probed."""
+    """A service of the demo: its group, the last octet of its address, its port, and its test client."""
 
     group: str
     what: str
@@ -302,7 +302,7 @@ class ServicesDemo(Demo):
         return outages.read_probes(self._record(service))
 
     def _has_recovered(self, service: DemoService, began_s: float) -> bool:
-        """Return True if the service responds, and any failure since this time is over or had no effect."""
+        """Return True if the service was probed often enough since `began_s`, and the last five probes succeeded."""
         probes = outages.probes_between(self._probes(service), began_s * 1000, boot_time_s() * 1000)
         return len(probes) > 20 and all(probe.ok for probe in probes[-5:])
 

@@ -103,7 +103,7 @@ class TwoNodeDemo(WebServerDemo):
         lab.power_on(owner, program=CLI_ARGV)
 
     def interrupt_storage(self) -> float:
-        """Take the quorum storage away from both nodes, and give it back. Without it, two of three votes remain."""
+        """Disconnect the quorum storage from both nodes, then reconnect it. Return the time of the disconnection."""
         lab = self.scenario.lab
         began_s = boot_time_s()
         for machine in lab.plan.node_machines:
@@ -132,7 +132,7 @@ class TwoNodeDemo(WebServerDemo):
         return {str(node["name"]) for node in nodes if node["state"] == "up"}
 
     def wait_until_all_vote(self) -> None:
-        """Wait until both nodes and the quorum resource vote."""
+        """Wait until both nodes and the etcd member on the quorum storage are up and vote."""
         self.scenario.wait_until(
             "both nodes and the quorum resource are up", lambda: self.scenario.has_voters_up(3), 60.0
         )

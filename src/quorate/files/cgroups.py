@@ -1,6 +1,6 @@
 """List, freeze and kill the processes of a cgroup v2 (the kernel's admin-guide/cgroup-v2.rst).
 
-Standard library only: the sentinel and the process helper load this module.
+Use only the standard library here, because minimal processes such as the lease supervisor import this module.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _REMOVED: Final = frozenset({errno.ENOENT, errno.ENODEV})
 
 @functools.cache
 def unified_root() -> Path:
-    """Return the cgroup v2 mount point, which is `unified` in the hybrid layout."""
+    """Return the cgroup v2 mount point: /sys/fs/cgroup, or /sys/fs/cgroup/unified on hybrid v1/v2 systems."""
     beside = CGROUP_ROOT / "unified"
     return beside if (beside / "cgroup.procs").exists() else CGROUP_ROOT
 

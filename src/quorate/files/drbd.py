@@ -1,6 +1,6 @@
-"""Read the state of a DRBD 8.4 device, and name the marker files that its handler script uses (decision 0267).
+"""Read the state of a DRBD 8.4 device, and name the flag files for its handler script (decision 0267).
 
-Standard library only: the sentinel loads this module.
+Use only the standard library here, because the lease supervisor (sentinel) imports this module.
 """
 
 from __future__ import annotations
@@ -97,7 +97,7 @@ def read_status(minor: int) -> DrbdStatus | None:
 
 
 def is_stopped(minor: int) -> bool:
-    """Return True if a device can neither write nor block a write: down, or diskless and StandAlone."""
+    """Return True if a DRBD device is down, or has no working disk, no peer and no suspended I/O."""
     status = read_status(minor)
     if status is None:
         return True
@@ -111,13 +111,13 @@ def is_stopped(minor: int) -> bool:
 def is_stuck_on_failed_disk(minor: int, status: DrbdStatus) -> bool:
     """Return True if a DRBD backing disk is marked as failed, and stays attached only because I/O hangs on it.
 
-    Those requests can change only this disk, whose data is never used again.
+    The hanging requests are harmless: they can change only this disk, whose data is never used again.
     """
     return status.disk == "Failed" and (marker_directory(minor) / DISK_FAILED_MARKER).exists()
 
 
 def is_stopped_device(number: int) -> bool:
-    """Return True if `number` (a dev_t) is a DRBD device that can neither write nor block a write."""
+    """Return True if `number` (a dev_t) is a DRBD device that is stopped, as defined by `is_stopped`."""
     return os.major(number) == DRBD_MAJOR and is_stopped(os.minor(number))
 
 
@@ -132,8 +132,8 @@ def resource_name(minor: int) -> str:
 
 
 def disconnect_arguments(minor: int) -> tuple[str, ...]:
-    """Return the drbdsetup arguments that disconnect a device. Raises OSError.
+    """Return the drbdsetup arguments that forcibly disconnect a device. Raises OSError.
 
-    Without `--force`, both sides would agree that the standby is outdated, and the primary would continue alone.
+    A graceful disconnect would mark the standby as outdated, and let the primary continue writing alone.
     """
     return ("disconnect", *(marker_directory(minor) / ADDRESSES_FILE).read_text().split(), "--force")

@@ -1,7 +1,7 @@
 """Find the executables and scripts that a command line runs, even behind `env`, `nice` or `sh -c`.
 
-Files that a program loads later cannot be determined. Wrappers that change the user, such as `runuser`, are not
-followed. Standard library only: the helper that launches resource processes loads this module.
+Files that a program loads later are not found. Wrappers that change the user, such as `runuser`, are not followed. Use
+only the standard library here, because the launcher of resource processes imports this module.
 """
 
 from __future__ import annotations
@@ -101,7 +101,7 @@ class ExecutedFileFinder:
     def follow_name(self, name: str, arguments: Sequence[str]) -> Iterator[Path]:
         """Look up a program in PATH, and yield the files that it executes.
 
-        Earlier PATH candidates outside /usr are yielded too, because creating one would shadow the program.
+        Also yield its path in each earlier PATH directory outside /usr, because a file created there would run instead.
         """
         for directory in ("",) if "/" in name else self.search_path.split(":"):
             if _EXPANDED.search(directory + name):

@@ -1,6 +1,6 @@
 """File names of a node's keys and certificates.
 
-They are separate so that code that only checks the files need not import `cryptography`, which takes 0.15 s.
+This is a separate module so that callers can use the names without importing `cryptography`, which takes 0.15 s.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decide if a node may run programs without PID namespaces. Only nodes of a test lab may (decision 0307)."""
+"""Decide if a node may run programs without PID namespaces. Only test cluster nodes may (decision 0307)."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ WEAK_ISOLATION_MARKER: Final = "weak-isolation"
 
 
 def has_weak_isolation(environment: Mapping[str, str]) -> bool:
-    """Return True if this is a test lab node that is allowed to run resources without PID namespaces.
+    """Return True if this is a test cluster node that may run resources without PID namespaces.
 
-    The node's state directory must really be in the lab. An installed node has it in /var/lib/quorate, so no variable,
-    file or symlink can weaken its isolation.
+    The result is always False if the state directory resolves to /var/lib/quorate. So no environment variable, file or
+    symlink can weaken the isolation of a production node.
     """
     if not (named := environment.get("QUORATE_LAB_MACHINE")):
         return False

@@ -1,7 +1,7 @@
 """Rotate a log file that other processes keep open, like logrotate's `copytruncate`.
 
-After a rename, they would keep writing to the old file. So the log is copied to `<name>.log.1` and then truncated.
-Lines written in between are lost. Standard library only: the sentinel loads this module.
+The log is copied to `<name>.log.1` and then truncated. Lines written in between are lost. Use only the standard library
+here, because the lease supervisor (sentinel) imports this module.
 """
 
 from __future__ import annotations

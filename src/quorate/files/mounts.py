@@ -1,7 +1,7 @@
 """Parse /proc/self/mountinfo.
 
-An unprivileged user can mount a FUSE file system on a directory with any name, in which the kernel escapes only spaces,
-tabs, newlines and backslashes. So lines and fields are split at no other character, and names need not be UTF-8.
+Mount point names are untrusted, because any user can create FUSE mounts. They need not be UTF-8, and the kernel escapes
+only spaces, tabs, newlines and backslashes. So the parser splits only at spaces and newlines.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ def mount_of(path: Path, mountinfo: Path = MOUNTINFO_PATH) -> Mount:
 def mounts_of_device(path: str, number: int, mountinfo: Path = MOUNTINFO_PATH) -> list[Mount]:
     """Return all mounts of the block device with this canonical path and device number. Raises OSError.
 
-    For btrfs, which has different device numbers, the mount source is resolved and compared with the path.
+    btrfs mounts are matched by path, because btrfs reports an anonymous device number.
     """
     return [
         mount
@@ -76,7 +76,7 @@ def mounts_of_source(source: str, mountinfo: Path = MOUNTINFO_PATH) -> list[Moun
 def is_in_fstab(point: str, fstab: Path = Path("/etc/fstab")) -> bool:
     """Return True if fstab(5) has an entry for this mount point.
 
-    Even with `noauto`, systemd mounts it as soon as a unit needs the directory.
+    Entries with `noauto` count too, because systemd mounts them as soon as a unit needs the directory.
     """
     try:
         lines = [line.split() for line in fstab.read_text(errors="replace").splitlines()]
@@ -119,10 +119,10 @@ def _view_of(process: Path) -> tuple[int, str, str] | None:
 
 
 def mounts_are_shared(mountinfo: Path = MOUNTINFO_PATH) -> bool:
-    """Return True if the root mount is shared, so that unmounts propagate to derived mount namespaces.
+    """Return True if the root mount has shared propagation, so that unmounts reach child mount namespaces.
 
-    Only then may a child get its own mount namespace. With private mounts, that would keep a file system mounted after
-    this node has released it to another node.
+    Otherwise child processes must not get their own mount namespace. Such a namespace would keep a file system mounted
+    after the file system has moved to another node.
     """
     return next((mount.shared for mount in all_mounts(mountinfo) if mount.point == Path("/")), False)
 

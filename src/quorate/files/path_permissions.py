@@ -1,10 +1,10 @@
 """Check whether a non-root user can change a file, or redirect its path.
 
-Root passes some paths to programs that follow symlinks. That is safe only if root alone can change every directory in
-the path. Such a check has no race, because only root can invalidate it.
+Root may pass a path to another program only if no other user can change any directory in the path. This check has no
+race, because only root can invalidate its result. A missing path is safe if only root can create it.
 
-Each function returns a human-readable problem, or "". A missing path is safe if only root can create it. A non-root
-process has no privileges to lose, so it finds no problems. Standard library only: the process helper loads this module.
+Each function returns a description of the problem, or "". If this process is not root, the permission checks always
+pass. Use only the standard library here, because the launcher of resource processes imports this module.
 """
 
 from __future__ import annotations
@@ -58,8 +58,8 @@ def writable_argument_problem(
 ) -> str:
     """Describe who besides root can modify an existing path that a command mentions, or return "" if nobody can.
 
-    Any token may name a file that the program loads, so all are checked: in the arguments, the shebang line, and the
-    values of `environment` (NAME=value). This warrants only a warning, because the program may just write to the file.
+    All words of the arguments, the shebang line and the `environment` values (NAME=value) are tried as paths. Treat the
+    result as a warning only, because the program may just write to the file and not load it.
     """
     directory = Path(working_directory)
     texts = (*arguments[1:], *read_shebang(directory / arguments[0]), *(one.partition("=")[2] for one in environment))

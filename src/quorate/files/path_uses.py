@@ -1,7 +1,7 @@
 """Check that root can safely use the paths in a resource's properties (decision 0222).
 
-Each property declares how its path is used (`PathUse`). All functions inspect this node's files, and can block on a
-disk.
+The check depends on what the property declares that its path is used for (`PathUse`). All functions read this node's
+file system, and so can block on a hanging disk.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ async def unsafe_path_error(
 def _problems(
     definition: PropertyDefinition, paths: list[str], values: Mapping[str, PropertyValue]
 ) -> Iterable[str] | None:
-    """Return each path's problem and remedy, or "" for a safe one. Return None if root uses none."""
+    """Return a problem text for each path, "" if it is safe. Return None if root does not use these paths."""
     match definition.path_use:
         case None | PathUse.NOT_ON_NODE:
             return None

@@ -1,14 +1,13 @@
 """Open files safely as root, despite symlink attacks by unprivileged users.
 
-Paths come from resource properties, and may lead through directories that other users can change. So they are resolved
-one component at a time, each relative to its parent's descriptor. A symlink is followed only if root owns it and only
-root can change the directories leading to it, as with `/var/run`. This process's user is trusted like root. So is the
-owner of Quorate's code, who controls what root runs anyway.
+A configured path may lead through directories that other users can change. So it is resolved one component at a time,
+with directory descriptors. A symlink is followed only if root owns it, and only root can change the directories above
+it. Here, "root" includes this process's user and the owner of Quorate's code.
 
-    OSError
-    └── UnsafePath      another user controls where the path leads, or it is not a regular file
+OSError
+└── UnsafePath      another user controls where the path leads, or it is not a regular file
 
-Imports are minimal, because this module is loaded on the way to starting every program.
+Keep the imports minimal, because this module is loaded at every start of a resource's program.
 """
 
 from __future__ import annotations

@@ -43,7 +43,7 @@ class Process:
         return Path(f"/proc/{self.pid}/cwd").stat()
 
     def arguments(self) -> list[str]:
-        """Return the command line. Read it only for a trusted user: a process can forge it, and block the reader."""
+        """Return the command line. Do not call this on an untrusted user's process, which can forge or block it."""
         return os.fsdecode(Path(f"/proc/{self.pid}/cmdline").read_bytes()).split("\0")
 
 
@@ -81,9 +81,9 @@ def processes_of(users: Collection[int]) -> Iterator[tuple[int, int, int]]:
 
 
 def is_managed(process: Process, sentinel: int) -> bool | None:
-    """Return True if Quorate started this process: it descends from the sentinel, or is in a resource's cgroup.
+    """Return True if Quorate started the process: it descends from PID `sentinel` or is in a resource cgroup.
 
-    Return None if that cannot be decided now, because a process has just exited.
+    Return None if the answer is unknown, because the process or one of its ancestors has just exited.
     """
     try:
         own, group = (PurePosixPath(cgroup_of(pid)) for pid in (sentinel, process.pid))

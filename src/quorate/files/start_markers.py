@@ -1,4 +1,4 @@
-"""Locate the marker files in which resource hosts record which resources they have started on this node."""
+"""Locate the marker files that record which resources were started on this node."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ START_MARKER_SUFFIX: Final = ".json"
 
 
 def volatile_marker_path(marks: Path, resource_id: str) -> Path:
-    """Return the path of the volatile file that records a resource's start. It needs no disk space."""
+    """Return the path of the non-persistent marker of a resource's start, which works even if the disk is full."""
     return marks / f"{resource_id}.started"
 
 

@@ -1,13 +1,12 @@
-"""systemd drop-ins that let only the cluster start the units of its resources (decision 0162).
+"""Manage systemd drop-ins that let only the cluster start the units of its resources (decision 0162).
 
-With the drop-in, systemd starts a unit only while its *permission file* exists. That file contains the unit's cgroup,
-so any Quorate process, and the stop commands of `quorate.service`, can kill the unit without systemd. Drop-in names
-start with `~`, so that they are read last and nothing overrides them.
+With the drop-in, systemd starts a unit only while the unit's *permission file* exists. That file names the unit's
+cgroup, so that Quorate can kill the unit without systemd. Drop-in names start with `~`, so that they are read last.
 
-If killing its processes is not enough, a running unit also has a *stop list* of units that systemd must stop (decision
-0207).
+Some units cannot be stopped by killing their processes. For these, a *stop list* file names the units that systemd must
+stop (decision 0207).
 
-Standard library only: the sentinel loads this module.
+Use only the standard library here, because the lease supervisor (sentinel) imports this module.
 """
 
 from __future__ import annotations
@@ -70,7 +69,7 @@ def install_drop_ins(members: Mapping[str, Iterable[str]]) -> bool:
 def block_units() -> None:
     """Keep the cluster's units from starting on this machine, which is leaving the cluster. Raises OSError.
 
-    Most units are enabled, so the next boot would start a second instance of a service that still runs in the cluster.
+    Otherwise the next boot would start the enabled units, although their services still run in the cluster.
     """
     files = _drop_ins()
     for path in files:
@@ -121,7 +120,7 @@ def _delete(path: Path) -> bool:
 
 
 def stop_list_path(unit: str) -> Path:
-    """Return the path of the file that lists the units to stop with `unit`. It exists until their stop succeeds."""
+    """Return the path of the file that lists the systemd units that must be stopped together with `unit`."""
     return STOP_LIST_DIRECTORY / unit
 
 

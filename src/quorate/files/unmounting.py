@@ -1,9 +1,9 @@
-"""Unmount a file system and its submounts, and never anything else.
+"""Unmount a file system and its submounts, safely against symlink attacks.
 
 An unprivileged user may own a directory above the mount point, and swap it for a symlink at any time. So the parent
 directory is opened and verified, and no symlink is followed from there.
 
-Standard library only: the sentinel loads this module.
+Use only the standard library here, because the lease supervisor (sentinel) imports this module.
 """
 
 from __future__ import annotations

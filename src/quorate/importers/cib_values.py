@@ -31,10 +31,10 @@ NvPairs = dict[str, NvPair]
 
 
 def read_nvpairs(report: ImportReport, tag: str, *holders: CibElement) -> NvPairs:
-    """Return the nvpairs of the elements' attribute sets with this tag, such as `meta_attributes`, by name.
+    """Return the nvpairs in the `tag` sets of `holders`, by name. `tag` is, for example, `meta_attributes`.
 
-    Sets with a rule are skipped and reported. For a duplicate name, the first of `holders` wins, and within it the set
-    with the highest score.
+    Sets with a rule are skipped, with a warning in `report`. If a name occurs twice, the earlier holder wins; within
+    one holder, the set with the higher score wins.
     """
     found: NvPairs = {}
     for holder in holders:
@@ -66,7 +66,7 @@ def parse_bool(text: str) -> bool | None:
 
 
 def parse_score(text: str) -> int | None:
-    """Parse a Pacemaker score into a number from -`INFINITY` to `SCORE_INFINITY`. Return None if it is invalid."""
+    """Parse a Pacemaker score, clamped to ±`SCORE_INFINITY`. Return None if it is invalid."""
     found = re.fullmatch(r"([+-]?)(INFINITY|[0-9]{1,15})", text)
     if found is None:
         return None

@@ -107,9 +107,9 @@ class DraftConfiguration(MutableState):
         return next(name for name, group in self.groups.items() if resource in group.members)
 
     def merge(self, group: str, into: str) -> None:
-        """Merge a group into another, because the two must run on the same node.
+        """Merge `group` into the group `into`, because the two must run on the same node.
 
-        Classes and group dependencies are assigned only after the last merge.
+        Affinity classes and start dependencies are not merged, so add them only after the last merge.
         """
         if group == into:
             return

@@ -1,7 +1,7 @@
-"""Converts the virtual IPs in a keepalived.conf into groups of a configuration file.
+"""Converts the virtual IPs in a keepalived.conf into groups of a Quorate configuration file.
 
-A vrrp_instance becomes a group with one resource per address. A vrrp_sync_group becomes one group, because its
-instances always run together. Tracked scripts and interfaces become checks.
+A vrrp_instance becomes a group with one resource per address. The instances of a vrrp_sync_group are merged into one
+group. Tracked scripts and interfaces become node checks, which decide where the group may run.
 """
 
 from __future__ import annotations
@@ -119,7 +119,7 @@ def _read_address(text: str) -> ipaddress.IPv4Interface | ipaddress.IPv6Interfac
 
 
 def _address_properties(statement: Statement, interface: str) -> Settings:
-    """Convert a virtual_ipaddress entry, or return {} if invalid. No prefix means a host address."""
+    """Convert a virtual_ipaddress entry into resource properties; {} if its address is invalid."""
     address = _read_address(statement.name)
     if address is None:
         return {}

@@ -1,4 +1,4 @@
-"""Converts the scripts and interfaces that keepalived tracks into checks."""
+"""Converts keepalived's track_script and track_interface entries into health checks of nodes."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class CheckBuilder:
                 self.add_link(group, entry, entry.name)
 
     def add_link(self, group: str, source: Statement, interface: str) -> None:
-        """Make `group` require a link check on `interface`, unless one of its virtual IPs already monitors it."""
+        """Make `group` require a link check on `interface`, unless the group has a virtual IP on that interface."""
         members = (self._drafts.resources[member] for member in self._drafts.groups[group].members)
         if any(one.properties.get("network") == interface for one in members):
             source.accept()
@@ -66,7 +66,7 @@ class CheckBuilder:
 
 
 def _is_usable(report: ImportReport, entry: Statement, weight: Statement | None) -> bool:
-    """Return False for a tracking entry with `reverse`. Warn about that and about weights: neither is supported."""
+    """Return False for a tracking entry with the unsupported `reverse`. Also warn that weights are ignored."""
     if "reverse" in (*entry.arguments, *(weight.arguments if weight else ())):
         report.mark_skipped(entry)
         return False
@@ -119,7 +119,7 @@ def _plain_argv(command: str) -> list[str]:
 def _read_number(
     statement: Statement | None, read: Callable[[str], int | None], minimum: int, maximum: int
 ) -> int | None:
-    """Parse a statement's number. If missing or out of range, return None, so that the report lists it."""
+    """Parse a statement's number. Return None if it is missing, invalid or out of range."""
     if statement is None or (number := read(statement.take())) is None or not minimum <= number <= maximum:
         return None
     statement.accept()

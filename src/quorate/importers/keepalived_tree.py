@@ -81,7 +81,7 @@ class Statement(BaseSourceItem):
 
 
 def _join_without_secrets(words: list[str]) -> str:
-    """Join the tokens up to `auth_pass`, which precedes a password. Mask tokens that contain a secret."""
+    """Join the tokens with secrets masked. Omit everything after `auth_pass`, because that is a password."""
     words = ["***" if any(secrets_in_text(word)) else word for word in words]
     return " ".join(words[: words.index("auth_pass") + 1] if "auth_pass" in words else words)
 

@@ -1,7 +1,7 @@
-"""Converts a Pacemaker configuration (CIB) into a configuration file.
+"""Converts a Pacemaker configuration (CIB) into a Quorate configuration file.
 
 A Pacemaker group becomes a group in which each resource depends on the previous one. An ungrouped resource gets its own
-group. Groups with a mandatory colocation are merged. A clone becomes a cloned group, if all its types allow that.
+group. Groups with a mandatory colocation are merged. A clone becomes a cloned group if all its resources can be cloned.
 """
 
 from __future__ import annotations
@@ -255,7 +255,7 @@ def _convert_alerts(report: ImportReport, section: CibElement) -> dict[str, Aler
 def _make_cloud_addresses_routed(drafts: DraftConfiguration) -> None:
     """Switch the virtual IPs of groups with a cloud resource from ARP to routed mode.
 
-    Also add a virtual IP resource for each address that the cloud agent used to configure itself.
+    Also add a virtual IP resource for each cloud address that has none, so that the address is configured on the node.
     """
     for name, group in drafts.groups.items():
         members = {member: drafts.resources[member] for member in group.members}
@@ -275,10 +275,10 @@ def _make_cloud_addresses_routed(drafts: DraftConfiguration) -> None:
 
 
 def _complete_drbd_resources(drafts: DraftConfiguration, disks: Mapping[str, str], nodes: list[str]) -> None:
-    """Set the minor number and nodes of imported DRBD resources. `disks` maps their names to DRBD's names.
+    """Set the minor number and nodes of imported DRBD resources. `disks` maps resource names to DRBD names.
 
-    The CIB does not contain the minor number, so it is taken from the resources that use the device. Paths under
-    /dev/drbd/by-res are rewritten to use the number, because only drbdadm's files know those names.
+    The CIB has no minor numbers, so they are taken from the /dev/drbdN paths that other resources use. Paths under
+    /dev/drbd/by-res are rewritten to /dev/drbdN, because Quorate does not use drbdadm's resource names.
     """
     used = {int(number) for one in drafts.resources.values() for number in _numbers(one.properties)}
     free = (number for number in itertools.count() if number not in used)

@@ -41,7 +41,7 @@ TYPES_WITHOUT_FENCING: Final = ("ip_address", "postgresql", "redis", "ocf-replic
 
 
 def read_options(report: ImportReport, cib: CibElement) -> NvPairs:
-    """Return the cluster options. Those without effect are reported as not needed."""
+    """Return the CIB's cluster options. Mark those that Quorate does not need in the import report."""
     options = read_nvpairs(report, "cluster_property_set", cib.first("crm_config"))
     for pair in options.values():
         value = pair.value.lower()
@@ -67,7 +67,7 @@ def uses_utilization(options: NvPairs) -> bool:
 
 
 def read_nodes(report: ImportReport, section: CibElement, options: NvPairs) -> dict[str, Settings]:
-    """Return the settings of each node by name. Remote nodes are reported."""
+    """Return the settings of each node by name. Pacemaker Remote nodes are skipped, with a warning in `report`."""
     found: dict[str, Settings] = {}
     for node in section.all("node"):
         if node.take("type", "member") not in {"member", "normal"}:

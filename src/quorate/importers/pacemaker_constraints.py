@@ -30,7 +30,7 @@ class ConvertedResource(LocalValue):
         return role in PRIMARY_ROLES if self.replicated else role in {"", "Started"}
 
     def direction(self, action: str) -> str:
-        """Map a Pacemaker action to `online` or `offline`, or to "" if it is equivalent to neither."""
+        """Return the state to which a Pacemaker action brings this resource: `online`, `offline`, or "" if neither."""
         up, down = ("promote", "demote") if self.replicated else ("start", "stop")
         return {up: "online", down: "offline"}.get(action, "")
 
@@ -107,7 +107,7 @@ def add_colocations(drafts: DraftConfiguration, members: ConvertedResources, sec
 def _read_colocation(
     drafts: DraftConfiguration, members: ConvertedResources, constraint: CibElement
 ) -> tuple[int, list[str]] | None:
-    """Return a colocation's score and resources. Return None if it is unsupported, or was one with a clone."""
+    """Return a colocation's score and resources; None if it is unsupported, or names a clone (imported here)."""
     sets = constraint.all("resource_set")
     roles = [(own, one.take("role")) for one in sets for own in _ids(one)] or [
         (constraint.take("with-rsc"), constraint.take("with-rsc-role")),

@@ -1,7 +1,7 @@
-"""Converts Pacemaker's fence devices into those of a configuration file.
+"""Converts Pacemaker's STONITH resources and fencing topology into Quorate fence devices.
 
-A wrong plug powers off a healthy machine, and with a device missing from a level, a node that still has power could be
-considered fenced. So a device gets only the nodes and plugs that the CIB states, and a level is imported with all its
+The import never guesses. A wrong plug would power off a healthy machine, so a device gets only the nodes and plugs that
+the CIB states. An incomplete fencing level could leave a fenced node with power, so a level is imported with all its
 devices or not at all.
 """
 

@@ -1,4 +1,4 @@
-"""Converts Pacemaker's location constraints into checks, labels, owners and failback."""
+"""Converts Pacemaker's location constraints into node requirements, preferred owners and failback settings."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def _add_location(
 def _add_attributes(
     drafts: DraftConfiguration, rule: CibElement, attributes: NodeAttributes, group: DraftGroup | None
 ) -> None:
-    """Convert a ban by node attribute into a node label that `group` needs. It is None for replicated resources."""
+    """Convert a rule on node attributes into a node label that `group` requires, or warn if that is impossible."""
     referenced, nodes = attributes.referenced_by(rule), attributes.matching_nodes(rule)
     if not referenced or nodes is None or rule.state == "closed":
         return

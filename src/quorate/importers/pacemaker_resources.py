@@ -53,7 +53,7 @@ PRIMARY_ROLES: Final = ("Promoted", "Master")
 def import_meta_attributes(builder: ResourceBuilder, meta: NvPairs, group: DraftGroup, nodes: int) -> None:
     """Import a primitive's meta attributes. Those that Quorate keeps per group are added to `group`.
 
-    An inherited attribute is reported for each resource, because its effect can differ between them.
+    An inherited attribute appears in the import report once per resource, because its effect can differ for each.
     """
     report = builder.report
     for pair in meta.values():
@@ -107,7 +107,7 @@ def _add_clone_meta(builder: ResourceBuilder, pair: NvPair, group: DraftGroup, n
 
 
 def read_utilization(report: ImportReport, found: NvPairs, *, used: bool) -> dict[str, int]:
-    """Parse a node's or resource's utilization attributes. Ignore them unless the placement strategy `used` them."""
+    """Parse a node's or resource's utilization attributes. Return {} if Pacemaker ignored them (not `used`)."""
     amounts = {}
     for pair in found.values():
         amount = parse_unsigned(pair.value)
@@ -152,7 +152,7 @@ def import_operations(builder: ResourceBuilder, primitive: Primitive, default_ti
 
 
 def _is_called(builder: ResourceBuilder, action: str) -> bool:
-    """Return False for operations that Pacemaker would not call, or whose agent a built-in type replaces."""
+    """Return False for promote, demote, notify and migrate operations that the imported resource will not use."""
     if action in CLONE_ACTIONS:
         return builder.has_agent and builder.manifest is not None and builder.manifest.is_replicated
     return action not in MIGRATION_ACTIONS or "migrate_to" in builder.draft.properties

@@ -1,7 +1,7 @@
-"""Evaluates the rules of location constraints, and converts the ping agent into a check.
+"""Evaluates the rules of Pacemaker location constraints, and converts the ping agent into a node check.
 
-A rule can test a node's name, the node attributes in the CIB, and the attribute that ping sets. Other attributes are
-transient, so rules that test them are not supported.
+A rule may test a node's name, its permanent attributes, and the attribute that the ping agent sets. Rules on other
+transient attributes are not supported.
 """
 
 from __future__ import annotations
@@ -90,7 +90,7 @@ class NodeAttributes(MutableState):
         return sorted(name for name in referenced if any(name in pairs for pairs in self.stored.values()))
 
     def equivalent_label(self, rule: CibElement, banned: list[str]) -> str:
-        """Return the node label that replaces a rule banning all nodes without one attribute value, or ""."""
+        """If a rule bans all nodes that lack one attribute value, return a node label for that value; else ""."""
         allowed = [node for node in self.stored if node not in banned]
         for one in rule.all("expression") if parse_score(rule.take("score")) == -SCORE_INFINITY else ():
             name, value = one.take("attribute"), one.take("value").casefold()

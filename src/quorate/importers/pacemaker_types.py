@@ -1,6 +1,6 @@
-"""Chooses the resource type for a Pacemaker agent, and converts the agent's parameters into properties.
+"""Chooses the Quorate resource type for a Pacemaker agent, and converts its parameters into properties.
 
-Every property is validated against its type's definition, as the cluster will do.
+Each property value is validated by the same rules that the cluster applies.
 """
 
 from __future__ import annotations

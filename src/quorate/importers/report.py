@@ -1,7 +1,7 @@
-"""Reports what became of each part of an imported configuration: carried over, not needed, or left out.
+"""Reports for each item of a Pacemaker or keepalived configuration whether it was imported.
 
-An importer reports the parts that it knows. At the end, the report walks the whole source and lists everything else as
-not carried over. So an importer cannot silently drop a part (decision 0218).
+An importer marks the items that it handles. The report lists all unmarked items as not imported, so that nothing is
+dropped silently (decision 0218).
 """
 
 from __future__ import annotations

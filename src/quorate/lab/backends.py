@@ -1,7 +1,6 @@
-"""The interface between a lab and its backend, which runs the lab's machines on this host.
+"""The interface of lab backends. A backend runs the machines of a lab (a test cluster) on this host.
 
-There are three backends: `namespaces` and `virtual_machines` (both need root), and `loopback` (unprivileged). This
-module also determines the role of each process of a node.
+The backends are `namespaces` and `virtual_machines`, which need root, and the unprivileged `loopback`.
 """
 
 from __future__ import annotations
@@ -82,9 +81,9 @@ class Backend(Protocol):
         """Return the cgroup and namespaces that a process must join to run on the machine."""
 
     def network_command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
-        """Return a command that runs `argv` on the host, but in the machine's network.
+        """Return a command that runs `argv` on the host, but in the machine's network namespace.
 
-        The started process is the program in `argv` itself, so it receives signals directly.
+        The command execs `argv`, so signals sent to its PID reach the program directly.
         """
 
     def environment(self, machine: Machine) -> dict[str, str]:
@@ -109,7 +108,7 @@ class Backend(Protocol):
         """Reconnect the machine's networks, and thaw all its processes."""
 
     def partition(self, partitions: Iterable[Partition]) -> None:
-        """Drop all frames on these links from now on."""
+        """Start dropping all frames in each of the given one-way partitions."""
 
     def heal(self) -> None:
         """Remove all partitions."""
@@ -143,10 +142,7 @@ class SharedKernelBackend(abc.ABC):
 def run(
     backend: Backend, machine: Machine, argv: Sequence[str], *, timeout_s: float | None = None, capture: bool = False
 ) -> subprocess.CompletedProcess[str]:
-    """Run a command on the machine and wait for it. With `capture`, return the output instead of showing it.
-
-    With `capture`, a `quorate` command is forked from a process that has already imported `quorate`, to save time.
-    """
+    """Run a command on the machine and wait for it. With `capture`, return the output instead of showing it."""
     own = len(commands.QUORATE_ARGV)
     if capture and tuple(argv[:own]) == commands.QUORATE_ARGV:
         return commands.run(backend.execution_target(machine), argv[own:], backend.environment(machine), timeout_s)
@@ -169,8 +165,8 @@ def error_text(done: subprocess.CompletedProcess[str]) -> str:
 def start(backend: Backend, machine: Machine, argv: Sequence[str], log: Path) -> None:
     """Start a background command on the machine, without a terminal. Its output goes to `log`.
 
-    The machine's init process becomes its parent. With a parent outside, each power loss would have to wait for the
-    host's init to reap it, which takes seconds in some containers.
+    The command becomes a child of the machine's init process. Otherwise powering off would have to wait for the host's
+    init to reap the command, which takes seconds in some containers.
     """
     with log.open("ab") as file:
         subprocess.Popen(  # the program dies with its machine; nothing waits for it

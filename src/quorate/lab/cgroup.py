@@ -1,7 +1,7 @@
 """Lists, freezes and kills all processes of a lab machine together, using cgroup v2.
 
-Freezing and killing need no controller, so this module does not change the cgroups above the lab's. After each command,
-it waits until the kernel reports the effect in `cgroup.events`.
+No cgroup controller is needed, so the parent cgroups stay unchanged. Freezing and killing block until the kernel
+reports completion in `cgroup.events`.
 """
 
 from __future__ import annotations

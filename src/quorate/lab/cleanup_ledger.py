@@ -1,11 +1,10 @@
-"""Records a lab's processes, cgroups and shared disks, so that the lab can always be removed.
+"""Records a lab's processes, cgroups and shared disks in a file, so that the lab can always be removed.
 
-Only these outlive the command that created them. Everything else lives in the namespaces of these processes: bridges,
-veth pairs, addresses, packet filters and mounts. It disappears with the processes, and each machine's loop device
-disappears with its mount. Other programs on the host do not see it, so names cannot conflict.
+Bridges, addresses, packet filters and mounts need no entry: they live in the namespaces of the recorded processes, and
+disappear when those processes exit.
 
 A process or cgroup is recorded before it can do anything. The kernel reuses PIDs, so a process entry also holds the
-start time and the boot id. `clean_up` kills and removes only what is recorded and still exists.
+start time and the boot id.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
 """Creates a lab (a test cluster on one host), injects faults into it, and removes it.
 
-`Lab.create` first writes the plan and the ledger, which lists everything that the lab changes on the host. So `quorate
-lab down` can also remove a partially created lab. A lock on the lab's directory serializes the commands that change it.
+Every change to the host is first recorded in a file (`lab.cleanup_ledger`), so `quorate lab down` can also remove a
+partially created lab. A lock on the lab's directory serializes the commands that change the lab.
 
-Fault injection methods return the time (CLOCK_BOOTTIME) at which the fault began, to match it with the prober's
-samples.
+Each fault injection method returns the time (CLOCK_BOOTTIME) at which the fault began.
 """
 
 from __future__ import annotations
@@ -197,10 +196,10 @@ class Lab:
     def partition(
         self, sender: str | int, receiver: str | int, *, one_way: bool = False, networks: Sequence[str] = ()
     ) -> float:
-        """Drop all packets from one machine to another, and return the time at which this began.
+        """Drop all packets from `sender` to `receiver`, and return the time (CLOCK_BOOTTIME) at which this began.
 
-        Unless `one_way` is True, also drop the reverse direction. `others` means all machines except the other one
-        named.
+        Unless `one_way` is True, also drop the reverse direction. Either side may be "others", meaning all remaining
+        machines.
         """
         chosen = parse_networks(tuple(networks))
         pairs = self._pairs(str(sender), str(receiver))
@@ -238,7 +237,10 @@ class Lab:
         return began_s
 
     def freeze(self, name_or_number: str | int, role: str | None = None) -> float:
-        """Freeze a machine and disconnect its networks, or with `role`, send SIGSTOP to only that process."""
+        """Freeze a whole machine and disconnect its networks.
+
+        If `role` names a process, such as `etcd`, only send SIGSTOP to that process instead.
+        """
         machine = self.machine(name_or_number)
         with self.locked():
             if role is not None:
@@ -346,7 +348,7 @@ def destroy_lab(directory: Path) -> bool:
 def _require_safe_ownership(directory: Path) -> None:
     """Raise LabError if another user owns the lab's directory or could replace it.
 
-    Root enters the namespaces of the processes listed there, so another user could run programs as root.
+    Root enters the namespaces of the PIDs stored in that directory, so such a user could run programs as root.
     """
     try:
         with locate_file(str(directory), follow=False) as location:

@@ -1,10 +1,7 @@
-"""Bootstraps a cluster on the machines of a new lab, with these commands.
+"""Bootstraps a cluster on the machines of a new lab by running `quorate` commands.
 
-    node 1         quorate cluster create, quorate node run
-    every other    quorate token create (on node 1), quorate node join, quorate node run
-
-A token is valid for one join, so each node gets its own. A node does not respond right after its start, so failed
-commands are retried until it is ready.
+Node 1 creates the cluster. Each other node then joins with its own single-use token. A node does not respond right
+after its start, so failed commands are retried.
 """
 
 from __future__ import annotations
@@ -103,13 +100,13 @@ class ClusterBootstrap:
         self.say("not all nodes are up yet; see why: quorate lab exec 1 -- quorate status")
 
     def set_up_quorum_storage(self, machine: Machine) -> None:
-        """Use the shared directory as the quorum storage, and wait until the quorum resource votes."""
+        """Use the lab's shared directory as a quorum disk, and wait until it has a vote."""
         argv = ["quorum", "set", "node_and_disk_majority", "--directory", self.plan.quorum_path(self.folder)]
         self._run_checked(machine, *argv, "--wait", "--timeout", "50")
         self.say(f"the quorum resource votes; its storage is {self.plan.quorum_path(self.folder)} on every node")
 
     def set_up_light_witness(self, machine: Machine) -> None:
-        """Use the shared directory for a light witness, and wait until either node may continue alone."""
+        """Configure a file share witness in the lab's shared directory, and wait until it is ready."""
         argv = ["quorum", "set", "light_witness", "--share", self.plan.quorum_path(self.folder)]
         self.run_with_retries(machine, *argv)  # the cluster refuses the command until the other node is up
         self.run_with_retries(machine, *argv, "--wait", "--timeout", "50")
@@ -171,9 +168,9 @@ class ClusterBootstrap:
         return COMMAND_TIMEOUT_S * self.plan.slow
 
     def _write_settings(self, machine: Machine) -> None:
-        """Write the settings that this lab's nodes need.
+        """Write the lab-specific settings to the machine's node.toml.
 
-        Without namespaces, a node would change the host's network if the lab runs as root.
+        In a lab without namespaces, they keep a node that runs as root from changing the host's network.
         """
         lines = [] if self.plan.namespaces else ["address_guard = false", "manage_fabric = false"]
         lines += [] if self.plan.console else ["console_port = 0"]

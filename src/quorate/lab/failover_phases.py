@@ -1,7 +1,7 @@
 """Reads a lab's daemon logs, and computes how long each phase of a failover took.
 
-All nodes of a lab share the host's clock, so their timestamps are comparable, unlike in a real cluster. The phases only
-explain an outage. The prober measures its length.
+All nodes of a lab share the host's clock, so their timestamps are comparable, unlike in a real cluster. The downtime
+that clients see is measured separately (`lab.outages`).
 """
 
 from __future__ import annotations

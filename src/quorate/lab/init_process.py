@@ -1,16 +1,12 @@
-"""The init process of a lab machine, which creates the machine's namespaces.
-
-These are the network, mount, PID, UTS and IPC namespaces. After that, the process only reaps zombies. If it is killed,
-the kernel kills all other processes of the machine, like a power loss. Commands on the machine enter its namespaces
-themselves. With `--systemd`, the process becomes a real systemd once the networks are connected
-(`lab.systemd_machine`).
-
-This program forks. The parent records the child in the ledger before the child may act, and then exits. The child is
-PID 1 in its namespace. It gives the machine its own /proc, /run, /etc/quorate, /var/lib/quorate and /var/log/quorate.
-The three `quorate` directories need not exist on the host, so /etc, /var/lib and /var/log get a temporary overlay in
-which they are mounted. The first two are on the machine's disk (`lab.machine_disk`). Then the child prints `ready`.
+"""The init process (PID 1) of a lab machine, in new network, mount, PID, UTS and IPC namespaces.
 
     python -m quorate.lab.init_process <machine> <machine directory> <ledger> [--systemd [systemd option]]
+
+The program creates the namespaces and forks. The parent records the child in `<ledger>`, the lab's cleanup list, and
+exits. The child mounts the machine's own /proc, /run and Quorate directories, and prints `ready`. From then on, the
+child only reaps zombies or, with `--systemd`, execs systemd (`lab.systemd_machine`).
+
+Killing the child simulates a power loss, because the kernel then kills all other processes of the machine.
 """
 
 from __future__ import annotations

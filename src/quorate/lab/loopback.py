@@ -1,9 +1,7 @@
 """The unprivileged lab backend: each node has only a directory and a loopback address on the host.
 
-A node has its own `QUORATE_ROOT` and an address 127.77.X.N, or one from the block in QUORATE_LAB_BLOCK. Each of its
-processes has the node's directory in its environment, which lets this module find it in /proc. Without namespaces,
-there are no network partitions and no addresses for resources. `freeze` stops a node's processes, but the kernel still
-accepts connections for them.
+Addresses are 127.77.X.N, unless QUORATE_LAB_BLOCK sets another prefix. A node's processes are recognized by a variable
+in their environment. This backend supports neither network partitions nor virtual IPs.
 """
 
 from __future__ import annotations
@@ -47,7 +45,7 @@ def limitations() -> list[str]:
 def choose_loopback_prefix(directory: Path, nodes: int) -> str:
     """Choose an unused /24 of loopback addresses for a new lab, and return its first three octets.
 
-    The search begins at a hash of the lab's directory, because a lab that is being created has no sockets yet.
+    The search starts at a hash of `directory`, so labs that are created concurrently rarely pick the same prefix.
     """
     first = zlib.crc32(bytes(directory))
     blocks = [f"127.77.{(first + step) % 256}" for step in range(256)]
@@ -129,7 +127,7 @@ class LoopbackBackend(SharedKernelBackend):
     def processes(self, machine: Machine) -> list[int]:
         """Return the PIDs of the node's processes, found by a marker in their environment.
 
-        Their children are included if their environment cannot be read.
+        A process whose environment cannot be read is included if its parent is included.
         """
         mark = f"{MACHINE_ENV_VAR}={self._directory / machine.name}".encode()
         found, unreadable = list[int](), set[int]()

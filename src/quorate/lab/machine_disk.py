@@ -30,9 +30,9 @@ LOOP_RELEASE_TIMEOUT_S: Final = 10.0
 
 
 def mount(directory: Path) -> None:
-    """Mount the disk of the machine in this directory on `MOUNT_POINT`, creating it if necessary. Raises OSError.
+    """Mount a machine's disk image from `directory` on `MOUNT_POINT`. Create a missing image. Raises OSError.
 
-    Call this in the machine's mount namespace, where /run is already empty.
+    Call this in the machine's mount namespace, after an empty tmpfs has been mounted on /run.
     """
     file = directory / IMAGE_FILE
     if not file.exists():
@@ -48,7 +48,7 @@ def mount(directory: Path) -> None:
 
 
 def sync() -> None:
-    """Flush the disk that `mount` mounted. Raises OSError."""
+    """Flush this lab machine's file system at `MOUNT_POINT` to its disk. Raises OSError."""
     run("sync", "--file-system", str(MOUNT_POINT))
 
 
@@ -56,8 +56,8 @@ def sync() -> None:
 def power_loss(directory: Path, init_process: int) -> Iterator[None]:
     """Drop the machine's unsynced data after the `with` block has killed its processes. Raises OSError.
 
-    When the machine dies, its file systems would be unmounted, which flushes them. So they are held open until the disk
-    is shut down. No process sees the shutdown, so none can mistake a dropped write for a success.
+    The file system is held open during the block, because an unmount would flush it. It is shut down only afterwards,
+    so that no process can mistake a dropped write for a success.
     """
     with contextlib.ExitStack() as held:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the machine has just exited by itself

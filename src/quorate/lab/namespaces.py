@@ -1,8 +1,7 @@
-"""The lab backend for root: every machine has its own namespaces and cgroup.
+"""The lab backend that gives every machine its own Linux namespaces and cgroup. It needs root.
 
-A machine is a cgroup with an init process in it (`lab.init_process`). To run a command on a machine, a shell first
-joins the cgroup and then enters the namespaces. So every lab process is in a cgroup that the ledger lists, whenever the
-lab is interrupted.
+A machine is a cgroup that contains an init process (`lab.init_process`). A command joins the cgroup before it enters
+the namespaces, so the lab's cleanup finds every process, even after an interruption.
 """
 
 from __future__ import annotations
@@ -97,8 +96,8 @@ class NamespaceBackend(SharedKernelBackend):
     def power_off(self, machine: Machine) -> None:
         """Disconnect the machine's networks, kill all its processes simultaneously, and drop unsynced data.
 
-        The init process can exit only after all other processes in its namespace have been reaped. A process that
-        entered from outside has a parent outside, which may be frozen. So the whole cgroup is killed, and then thawed.
+        The whole cgroup is killed, not only the init process. Init cannot exit until every process in its PID namespace
+        has been reaped, and some have a parent outside that namespace, which may be frozen.
         """
         process = self._init_process(machine)
         self._switch.unplug(machine)
@@ -161,7 +160,7 @@ class NamespaceBackend(SharedKernelBackend):
         return cgroup.processes(self._cgroup_of(machine))
 
     def freeze(self, machine: Machine) -> None:
-        """Disconnect the networks, then freeze the machine. Otherwise the kernel would still respond for it."""
+        """Freeze the machine. Disconnect its networks first, or the host's kernel would still answer its packets."""
         self._init_process(machine)
         self._switch.unplug(machine)
         cgroup.freeze(self._cgroup_of(machine), frozen=True)
@@ -169,7 +168,7 @@ class NamespaceBackend(SharedKernelBackend):
     def unfreeze(self, machine: Machine) -> None:
         """Reconnect the networks, then resume all processes, including those stopped by a signal.
 
-        The networks come first, because that order is the harder test for the cluster.
+        Reconnecting first lets the stale processes reach the cluster immediately, which is the harder test.
         """
         self._init_process(machine)
         self._switch.plug(machine)

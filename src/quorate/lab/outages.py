@@ -1,13 +1,10 @@
-"""Computes from a prober's record when clients got no response, and whether two nodes were active at once.
+"""Detects outages and split brain from the recorded requests (probes) of a test client.
 
-An outage is the time between two successful probes. It starts when the last successful probe before it was *sent*, and
-ends when the first one after it was *answered*. So an outage is never underestimated. A healthy service has gaps of one
-tick plus one response time, which are below the threshold. `unprobed_ms` is the longest time within an outage in which
-the prober sent nothing. If it is large, the host was busy, and the service may not have been interrupted.
+An outage is a gap between two successful probes that exceeds a threshold. It is measured from the *sending* of the
+first probe to the *response* to the second, so it is never underestimated.
 
-To detect split brain, a node's responses that are at most `MAX_ACTIVE_GAP_MS` apart form a period. The node was
-certainly active from the period's first response to its last request. If another node served a request within that
-time, both were active. Moving a group away and back takes longer than `MAX_ACTIVE_GAP_MS`.
+A node counts as continuously active while its responses are at most `MAX_ACTIVE_GAP_MS` apart, because moving a group
+away and back takes longer. If another node served a request during such a period, that proves split brain.
 """
 
 from __future__ import annotations
@@ -64,7 +61,7 @@ class Outage:
 
     @property
     def is_certain(self) -> bool:
-        """True if a request failed or was slow. Otherwise the gap only means that the prober stalled."""
+        """True if a request failed or was slow during this gap. False if the test client merely stalled."""
         return self.failed > 0 or self.length_ms - self.unprobed_ms > OUTAGE_THRESHOLD_MS
 
 
@@ -136,7 +133,7 @@ def _outage(ordered: Sequence[Probe], last: Probe, recovery: Probe | None) -> Ou
 def longest_outage_ms(probes: Iterable[Probe], threshold_ms: float = OUTAGE_THRESHOLD_MS) -> float:
     """Return the length of the longest outage in milliseconds, or 0 if there was none.
 
-    The threshold must exceed the probe interval, or all gaps merge into one outage.
+    Only gaps longer than `threshold_ms` count as outages, so `threshold_ms` must exceed the probe interval.
     """
     return max((outage.length_ms for outage in find_outages(probes, threshold_ms)), default=0.0)
 

@@ -1,8 +1,7 @@
-"""Defines the machines, networks, names, addresses and directories of a lab.
+"""Defines the machines, networks, names, addresses and directories of a lab (a test cluster on one host).
 
-The whole plan is derived from the lab's name, its number of nodes and a random suffix. Each network is a bridge in the
-lab's *switch*, a network namespace without addresses. A machine has one port per network. The machine's end is called
-`net-<network>`, and the switch's end `<machine>-<network>`.
+Each network is a bridge in the lab's *switch*, a separate network namespace. A veth pair connects a machine to a
+bridge. Its ends are named `net-<network>` on the machine, and `<machine>-<network>` in the switch.
 """
 
 from __future__ import annotations
@@ -57,7 +56,7 @@ class LabError(Exception):
 
     @override
     def __str__(self) -> str:
-        """Return the message, and the remedy after an arrow."""
+        """Return the error message, followed by "→" and the suggested remedy if there is one."""
         return " → ".join(filter(None, (self.problem.what, self.problem.remedy)))
 
     @property
@@ -197,7 +196,7 @@ class LabPlan:
 
     @property
     def slow(self) -> int:
-        """Return the factor by which the clocks of emulated machines are slowed down, or else 1."""
+        """Return the factor by which the machines' clocks are slowed down: 1 unless their CPUs are emulated."""
         return self.hardware.slow if self.hardware else 1
 
     @property

@@ -1,7 +1,7 @@
 """Builds the image of a lab's virtual machines and their QEMU command line, and sends QMP commands.
 
-QEMU uses KVM if a kernel really boots with it. Otherwise it emulates the CPU, which is about twenty times slower. The
-guest clocks then run slowly under load, so that timeouts keep their meaning (decision 0260).
+QEMU uses KVM if a test boot succeeds. Otherwise QEMU emulates the CPU, which is about twenty times slower. The guest
+clocks are then slowed down too, so that timeouts do not expire too early (decision 0260).
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ _SKIPPED: Final = "skipped-time"
 
 
 def prepare_image(directory: Path, wanted: VirtualMachineSettings) -> VirtualMachineSettings:
-    """Build the VM image in a lab's directory. Return the VM settings, completed with KVM or emulation."""
+    """Build the VM image in a lab's directory. Return `wanted`, updated to say whether KVM is used."""
     script, image = SOURCE_ROOT / "scripts/lab-image", directory / IMAGE_DIRECTORY
     if not script.exists():
         raise LabError("lab_image_failed", problem="this installation of Quorate has no scripts/lab-image")
@@ -120,7 +120,7 @@ def slow_clock_environment(directory: Path, hardware: VirtualMachineSettings) ->
 
 
 def skip_idle_command(directory: Path) -> tuple[str, ...]:
-    """Return the command that advances the machines' clocks whenever the host is idle."""
+    """Return the command of a helper that fast-forwards the guest clocks whenever the host is idle."""
     return ("env", _shared_time(directory), str(directory / IMAGE_DIRECTORY / "skip-idle-time"))
 
 

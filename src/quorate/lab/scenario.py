@@ -1,7 +1,7 @@
-"""Runs a lab with a web service, and measures the service's downtime from outside.
+"""Runs a lab with a web service, and measures the service's downtime as a client sees it.
 
-The demo and the benchmarks use this module. It starts the cluster and the group with `quorate` commands, as a user
-would. The effect of each step is measured from the prober's record.
+The demo and the benchmarks use this module. The cluster and the service are started with `quorate` commands, as a user
+would start them.
 """
 
 from __future__ import annotations
@@ -114,9 +114,9 @@ class Scenario:
         self.wait_until(f"{count} voters are up", lambda: self.has_voters_up(count), 60.0)
 
     def reset_failures(self) -> None:
-        """Reset the failure counts of all nodes, as an operator does after a drill. Raises LabError.
+        """Reset the failure counts of all nodes. Raises LabError.
 
-        A lab uses the shipped defaults, so a node's third failure within an hour would quarantine it.
+        Otherwise a node's third failure within an hour would quarantine it (keep it out of the cluster).
         """
         nodes = decode(encode(self.cli_json("node", "list")), NodeList).nodes
         if failed := [node.name for node in nodes if node.failures]:
@@ -125,12 +125,12 @@ class Scenario:
             self.cli_json("node", "resume", "--from-quarantine", name)
 
     def allow_repeated_failures(self) -> None:
-        """Disable quarantine and the expulsion limit, for a test that fails the same nodes repeatedly."""
+        """Disable the cluster's limits on repeated node failures, for a test that fails nodes many times."""
         self.cli_json("cluster", "set", "quarantine_threshold=0", "expulsion_limit=0")
 
     @property
     def voters(self) -> int:
-        """Return the number of voters in a healthy cluster: the nodes plus the quorum resource, at most seven."""
+        """Return the expected number of voters: the nodes, plus the quorum disk if any, but at most seven."""
         return min(MAX_VOTERS, len(self.lab.plan.node_machines) + (self.lab.plan.quorum == "directory"))
 
     def has_voters_up(self, count: int) -> bool:
@@ -196,9 +196,9 @@ class Scenario:
         return probes[-1].node if probes and probes[-1].ok else ""
 
     def measure_outage(self, began_s: float, settle_s: float = 0.4) -> OutageMeasurement:
-        """Return the service's downtime since `began_s`, not counting stalls of the prober itself.
+        """Measure the service's longest outage since `began_s`, ignoring stalls of the test client itself.
 
-        Waits `settle_s` first, so that the record is complete.
+        Sleeps `settle_s` seconds first, so that the client has recorded its latest results.
         """
         time.sleep(settle_s)
         probes = outages.probes_between(
@@ -244,14 +244,14 @@ def is_web_server(command_line: bytes) -> bool:
 
 
 def group_processes(lab: Lab, machine: Machine, is_of_group: Callable[[bytes], bool] = is_web_server) -> list[int]:
-    """Return the PIDs of a machine's processes whose command line belongs to a group, excluding zombies."""
+    """Return the PIDs of a machine's running processes whose command line satisfies `is_of_group`."""
     return [pid for pid in lab.backend.processes(machine) if is_of_group(_command_line(pid))]
 
 
 def _command_line(pid: int) -> bytes:
-    """Return a process's command line, or nothing if it has exited.
+    """Return a process's command line, or b"" if it has exited.
 
-    Tests call this thousands of times per second, and `Path` takes four times as long.
+    `pathlib` is avoided for speed: tests call this thousands of times per second.
     """
     try:
         file = os.open(f"/proc/{pid}/cmdline", os.O_RDONLY)

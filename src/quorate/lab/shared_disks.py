@@ -1,8 +1,8 @@
 """Disks that several lab machines share, as in a SAN.
 
-All lab machines run on one kernel. It would flush the data of a machine that has lost power, and show a machine stale
-cached blocks. So each machine has its own loop device for each disk. A power loss first blocks all further writes to
-these devices, and the machine gets new devices when it is powered on again.
+All lab machines run on one kernel, so a shared device would also share its page cache. Therefore each machine has its
+own loop device for each disk. A power loss blocks all further writes to the machine's devices, which drops unsynced
+data.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class SharedDisks:
     def power_off(self, machine: str | int) -> float:
         """Power off a machine, dropping its unsynced writes. Return the time (CLOCK_BOOTTIME) of the power loss.
 
-        Do nothing if another thread has already powered it off.
+        Do nothing if the machine is already off.
         """
         target = self.lab.machine(machine)
         began_s = boot_time_s()

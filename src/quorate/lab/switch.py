@@ -1,9 +1,7 @@
-"""Connects the machines of a lab to networks, and partitions them.
+"""Connects the machines of a lab to networks, and simulates network partitions.
 
-The switch is a network namespace with one bridge per network, and one port per machine and network. `ip` and `nft` make
-all changes inside this namespace, in batches. For a partition, this module adds a pair of ports to a set, and the
-bridge drops every frame from the first port to the second. The sender gets no error and no interface changes its state,
-as with a cable that is broken in one direction.
+The switch is a network namespace with one bridge per network. A partition is an nftables filter that drops every frame
+from one bridge port to another. The sender gets no error, and all links stay up.
 """
 
 from __future__ import annotations
@@ -88,7 +86,7 @@ class Switch:
         self._ip((f"link del dev {machine.port(network)}" for network in machine.networks), force=True)
 
     def cut(self, partitions: Iterable[Partition]) -> None:
-        """Drop all frames on these links from now on."""
+        """Start dropping all frames in each of the given one-way partitions."""
         elements = ", ".join(
             f'"{partition.sender}-{partition.network}" . "{partition.receiver}-{partition.network}"'
             for partition in partitions

@@ -1,12 +1,11 @@
-"""Runs a real systemd as the init process of a lab machine, on the machine's own disk.
+"""Runs a real systemd as the init process of a lab machine.
 
-The machine's root is an overlay of its disk (`lab.machine_disk`) over the host's files. So it has all of the host's
-programs, and can change or install anything without affecting the host. If QUORATE_LAB_SYSTEM names a directory with
-another Linux, that is the lower layer instead, without Quorate.
+The machine's root file system is an overlay: the host's files are the lower layer, and the machine's disk
+(`lab.machine_disk`) is the upper layer. So the machine has the host's programs, but cannot change the host's files.
+QUORATE_LAB_SYSTEM can name another Linux root directory as the lower layer.
 
-The machine must not change the host's kernel. So it can write only the network settings in /proc/sys, and nothing in
-/sys except its own cgroups. A new machine has none of the host's services, only those that every Debian starts. The
-unit `quorate` is installed, but starts only after `systemctl enable --now quorate`.
+To protect the host's kernel, /proc/sys and /sys are read-only, except for the machine's network settings and cgroups.
+The host's services and the unit `quorate` are not enabled on a new machine.
 """
 
 from __future__ import annotations
@@ -39,9 +38,9 @@ _CONSOLES: Final = ("getty.target", "console-getty.service", "systemd-pstore.ser
 
 
 def create_root(machine: str, directory: Path) -> Path:
-    """Mount everything that the machine will see, and return its root directory. Raises OSError.
+    """Mount a lab machine's file systems, and return its root directory. Raises OSError.
 
-    Call this in the machine's mount namespace, where /run is already empty.
+    Call this in the machine's mount namespace, after an empty tmpfs has been mounted on /run.
     """
     disk, root = machine_disk.MOUNT_POINT, Path("/run/lab/root")
     machine_disk.mount(directory)
@@ -99,7 +98,7 @@ def wait_for_boot(command: list[str], timeout_s: float) -> str:
 
 
 def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
-    """Reset a system's files to those of a new machine. `with_quorate` installs this release from source."""
+    """Make `root` look like a fresh Linux installation. With `with_quorate`, also install Quorate."""
     for path in (*root.glob("etc/systemd/system/*.wants"), *root.glob("etc/systemd/system/*.requires")):
         shutil.rmtree(path)
     # The set-up masks only the services that it has installed itself. A lab must not depend on who installed them.

@@ -1,8 +1,7 @@
 """Runs a lab's nodes as virtual machines with Debian's kernel, a real boot, a watchdog device and data disks.
 
-The switch and the client are the same as in a namespace lab, so partitions work the same way. Each QEMU runs in its
-machine's cgroup and in the switch's network namespace. Commands reach a machine by ssh, over a network that is never
-partitioned.
+The lab's network switch and client machine still run in namespaces (`lab.namespaces`), so partitions work as they do
+there. Commands reach a virtual machine by ssh, over a network that is never partitioned.
 """
 
 from __future__ import annotations
@@ -141,7 +140,7 @@ class VirtualMachineBackend(NamespaceBackend):
 
     @override
     def environment(self, machine: Machine) -> dict[str, str]:
-        """Return the environment for commands. On the client, it slows the clock to match the nodes."""
+        """Return the environment for commands. For the client machine, add variables that slow its clock."""
         slow = qemu.slow_clock_environment(self._directory, self._hardware) if machine == self._client else {}
         return super().environment(machine) | slow
 
@@ -183,7 +182,7 @@ class VirtualMachineBackend(NamespaceBackend):
             self._on_machine(machine, "tc", "qdisc", "replace", "dev", network.interface, "root", *rule)
 
     def copy_client_context(self, machine: Machine) -> None:
-        """Copy root's client context from a node to the client, where commands are fast because not emulated."""
+        """Copy root's CLI credentials from a node to the client machine, where commands run without emulation."""
         place = f"quorate/profiles/{safe_file_name(self._plan.name)}"
         text = "".join(self._on_machine(machine, "cat", f"/root/.config/{place}/profile.json"))
         # The client is not on the cluster's networks.
@@ -233,7 +232,7 @@ class VirtualMachineBackend(NamespaceBackend):
             raise self._not_started(machine, error_text(done))
 
     def _not_started(self, machine: Machine, problem: str) -> LabError:
-        """Return the error with the tail of the console log, because a new lab is deleted after this error."""
+        """Build the error for a failed boot. It quotes the end of the console log, which may be deleted next."""
         lines = self._log(machine).read_text(errors="replace").splitlines() if self._log(machine).exists() else []
         console = " / ".join(lines[-CONSOLE_TAIL_LINES:]) or "nothing"
         return LabError("virtual_machine_not_started", machine=machine.name, problem=problem, console=console)

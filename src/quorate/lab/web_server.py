@@ -1,7 +1,7 @@
 """The tiny web server that is the clustered service in the demo and the benchmarks.
 
-It responds to every request with its machine's name. It uses little of the standard library and runs with `python3 -I
--S`. So it starts in about 20 ms, and hardly affects the measured times.
+The server responds to every request with its machine's name. It imports very little, so that its start (about 20 ms)
+hardly affects the measured failover times.
 """
 
 import os
@@ -10,10 +10,10 @@ import sys
 
 
 def serve(address: str, port: int, node: str = "") -> None:
-    """Serve connections one at a time, responding to each with this machine's name.
+    """Serve connections one at a time, responding to each with `node`, or by default the host name.
 
-    On loopback, all nodes have the same host name and address. So the server responds with `node` and sets
-    SO_REUSEPORT: if it ran on two nodes, clients would see both.
+    `node` is for labs whose nodes share one address. It also enables SO_REUSEPORT, so that clients can detect a server
+    that runs on two nodes.
     """
     listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

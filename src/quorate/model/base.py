@@ -1,7 +1,7 @@
 """Base classes of Quorate's immutable data types, and their JSON serialization.
 
-Decoding drops unknown fields. So a cluster writes new fields, which an older release would lose, only after its
-functional level is raised.
+Decoding drops unknown fields, so an older release would lose them. Therefore a cluster writes new fields only after its
+functional level (the oldest release that may join) has been raised.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ class Value(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 class LocalValue(msgspec.Struct, frozen=True):
     """Base class of frozen values that stay in one process and are never serialized.
 
-    Such a class is much faster to define than a dataclass. Modules that the sentinel loads use dataclasses instead,
-    because it uses only the standard library (decision 0201).
+    A subclass is much faster to define than a dataclass. Code that is restricted to the standard library uses
+    dataclasses instead (decision 0201).
     """
 
 
@@ -81,7 +81,7 @@ def field_types_and_defaults(kind: type[Value]) -> dict[str, tuple[Any, Any]]:
 
 
 def field_values(record: Value) -> dict[str, Any]:
-    """Return a record's fields by name. For a field `stored_x`, return the attribute `x` instead, as users know it."""
+    """Return a record's fields by name. A field `stored_x` is replaced by its user-facing attribute `x`."""
     names = (name.removeprefix("stored_") for name in record.__struct_fields__)
     return {name: getattr(record, name) for name in names}
 
@@ -130,9 +130,9 @@ _prepared: Final[dict[object, object]] = {}
 
 
 def prepare_type(kind: type[T]) -> type[T]:
-    """Have msgspec analyze a type under a lock, and return it. Use this wherever threads may decode the type.
+    """Have msgspec analyze `kind` under a lock, and return `kind`. Call this before decoding in threads.
 
-    msgspec analyzes a type on first use. If a second thread uses it meanwhile, the process crashes.
+    Otherwise msgspec analyzes a type on first use, and crashes the process if two threads do so at once.
     """
     if kind not in _prepared:
         with _preparing:

@@ -188,7 +188,7 @@ def check_status_key(node: int, check: str) -> str:
 
 
 def name_index_key(kind: str, text: str) -> str:
-    """Return the store key that reserves an object's name within its kind, case-insensitively (I-13)."""
+    """Return the etcd key that keeps names unique, ignoring case, among objects of this kind (I-13)."""
     return f"{NAME_INDEX}{kind}/{text.casefold()}"
 
 

@@ -1,6 +1,6 @@
-"""The deprecated names of 1.x, each with its replacement. They still work, with a warning.
+"""Maps the deprecated names of Quorate 1.x to their replacements. The old names still work, with a warning.
 
-Stored records and messages keep the old names of properties, so that nodes with 1.x can read them (decision 0312).
+Stored records and network messages keep the old property names, so that 1.x nodes can read them (decision 0312).
 `scripts/command-reference` generates the list in CHANGELOG.md from these tables.
 """
 
@@ -143,13 +143,13 @@ def current_property_name(owner: str, key: str) -> str:
 
 
 def with_current_names(type_name: str, stored: Mapping[str, V]) -> Mapping[str, V]:
-    """Return a resource's stored properties under their current names."""
+    """Return a resource's stored properties, with the deprecated 1.x names replaced by the current ones."""
     names = PROPERTIES.get(f"type {type_name}")
     return {_translate(names, key): value for key, value in stored.items()} if names else stored
 
 
 def with_stored_names(type_name: str, values: Mapping[str, V]) -> dict[str, V]:
-    """Return a resource's properties under the names that records and messages use. Those are the names of 1.x."""
+    """Return a resource's properties under their 1.x names, which are still used in etcd and between nodes."""
     names = _STORED.get(f"type {type_name}")
     return {_translate(names, key): value for key, value in values.items()} if names else dict(values)
 

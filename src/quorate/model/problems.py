@@ -1,8 +1,7 @@
 """Validation problems: errors that stop a request, and warnings that are only shown (design §7).
 
-A validator returns all problems, not just the first. Each has a stable snake_case code from the catalogue
-(`model.messages`). A request can contain many or very long names, so names are truncated and comparisons are capped to
-keep responses fast.
+A validator returns all problems, not just the first. Each problem has a stable snake_case code from the message catalog
+(`model.messages`).
 """
 
 from __future__ import annotations
@@ -84,10 +83,9 @@ def quote_name(name: str) -> str:
 
 
 def suggest_name(name: str, known: Iterable[str]) -> str:
-    """Return the closest known name for a "did you mean" suggestion, or "".
+    """Return the closest name in `known` for a "did you mean" suggestion, or "" if none is close.
 
-    Of many known names, only those with a similar start, end and length are compared. A shared prefix, as in
-    `ocf:heartbeat:redis` and `ocf:heartbeat:nginx`, does not count as similarity.
+    A shared prefix such as `ocf:heartbeat:` does not count as similarity.
     """
     import difflib  # only needed for an unknown name
 
@@ -116,7 +114,7 @@ def suggest_name(name: str, known: Iterable[str]) -> str:
 def to_capped_problems(
     found: Sequence[T], problem: Callable[[T], Problem], max_problems: int = MAX_REPORTED_PROBLEMS
 ) -> list[Problem]:
-    """Convert at most `max_problems` entries of `found` to problems, and add one that says how many were omitted."""
+    """Convert the first `max_problems` entries of `found` to problems. Count any others in one extra problem."""
     problems = [problem(each) for each in found[:max_problems]]
     if len(found) > max_problems:
         problems.append(error("more_problems", more=pluralize(len(found) - max_problems, "more problem")))
@@ -137,9 +135,9 @@ class Refused(Exception):
 
 
 def deprecation_warnings(owner: str, keys: Iterable[str], where: str = "properties") -> tuple[Problem, ...]:
-    """Return a warning for each of these property names that is deprecated.
+    """Return a warning for each deprecated property name in `keys`.
 
-    `owner` is a key of `old_names.PROPERTIES`.
+    `owner` is the kind of object that has the properties, such as `group` (see `old_names.PROPERTIES`).
     """
     names = ((key, current_property_name(owner, key)) for key in keys)
     return tuple(

@@ -8,9 +8,9 @@ from quorate.model.base import LocalValue
 
 
 class StorePosition(LocalValue, order=True):
-    """A point in the store's history, ordered by (generation, revision) (design §4 rule 9).
+    """A point in etcd's history, ordered by (generation, revision) (design §4 rule 9).
 
-    `generation` increases when the store is restored or re-formed. `revision` is etcd's own counter.
+    `revision` is etcd's own counter. `generation` increases when the etcd cluster is restored or re-created.
     """
 
     generation: int
@@ -91,10 +91,10 @@ class StoreSnapshot(LocalValue):
 
 
 class CommitResult(LocalValue):
-    """The result of a guarded transaction.
+    """The result of an etcd transaction with guards (compares).
 
-    `succeeded` is true if all guards held and the writes were applied. Otherwise `current` has the guarded keys that
-    exist, as of `position`.
+    `succeeded` is true if all guards held and the writes were applied. If a guard failed, `current` holds the values of
+    the guarded keys as of `position`, omitting keys that do not exist.
     """
 
     position: StorePosition
@@ -112,7 +112,7 @@ class WatchEvent(LocalValue):
 
 
 class WatchBatch(LocalValue):
-    """A batch of watch events in revision order, complete up to `position`. An empty one only reports progress."""
+    """Watch events in revision order, complete up to `position`. An empty batch is a progress notification."""
 
     position: StorePosition
     changes: tuple[WatchEvent, ...]

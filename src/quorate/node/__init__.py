@@ -1,1 +1,1 @@
-"""The code that runs on every node: the sentinel, the daemon, and what they share."""
+"""The code that runs on every node: the daemon, and its supervisor (the sentinel), which enforces the lease."""

@@ -1,7 +1,7 @@
-"""The state that all components of the daemon share: the node's identity, the cache, and the connections.
+"""The state that all components of the daemon share: the node's identity, the etcd cache, and connections.
 
-Every component gets the same `NodeContext`. A dependency of only one component is passed to it explicitly. The daemon
-updates the context before it notifies its components of a store change.
+Every component gets the same `NodeContext`. After a change in etcd, the daemon updates the context before it notifies
+the components.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ class NodeContext:
 
     @property
     def known_epoch(self) -> int:
-        """The highest coordinator epoch in the cache or saved on disk. It identifies the latest forced quorum."""
+        """The highest leader term (epoch) in the cache or on disk. It identifies the latest forced quorum."""
         return max(self.view.authority.epoch, self.saved_cluster.epoch)
 
     def non_heartbeat_networks(self) -> tuple[str, ...]:
@@ -139,19 +139,19 @@ class NodeContext:
         return self.membership.software.etcd.installed
 
     def leads(self) -> bool:
-        """Return True if this node acts as coordinator."""
+        """Return True if this node is the coordinator: the cluster's leader, which places the groups."""
         return self.report is not None and self.membership.is_coordinator(self.view.authority, self.report)
 
     def is_up(self) -> bool:
-        """Return True if the store lists this incarnation of the node as up."""
+        """Return True if etcd lists this node as up. A record from before the node's last restart does not count."""
         return self.membership.is_up(self.view.authority)
 
     def cache_age_s(self) -> float:
-        """Return the seconds since the store last reported a change, or else since the daemon started."""
+        """Return the seconds since etcd last reported a change. Before the first read, count from daemon start."""
         return boot_time_s() - (self.cache_updated_at or self._began)
 
     def heard(self) -> tuple[Heard, ...]:
-        """Return the heartbeat status of each peer, as the sentinel last reported it."""
+        """Return the heartbeat status of each peer, as the node's supervisor (the sentinel) last reported it."""
         return self.report.heard if self.report is not None else ()
 
     def receives_heartbeats_from(self, node: int) -> bool:
@@ -197,8 +197,8 @@ class NodeContext:
     async def defer_to_leases(self, unless: Callable[[], object] = bool) -> None:
         """Delay non-urgent work while a lease is at risk or a failover is under way, to keep load off etcd.
 
-        All waits during one such period share a deadline of twice the maximum takeover time, because a node can stay
-        unreachable until an operator acts. The wait also ends when `unless` returns a true value.
+        The wait ends early if `unless()` is true. It lasts at most twice the maximum takeover time, counted from the
+        first waiter, because a node can stay unreachable indefinitely.
         """
         if not self._are_leases_at_risk():
             return
@@ -216,10 +216,10 @@ class NodeContext:
         return any(known.record.suspicion is not None for known in self.view.authority.up().values())
 
     async def wait_for_next_check(self, interval_s: float) -> None:
-        """Sleep until a periodic task is due: at least `interval_s`, and until the daemon's main loop has run.
+        """Sleep for `interval_s`, and also until the daemon's main loop has run again. For periodic tasks.
 
-        The main loop runs on every change, and otherwise about once a second. So a task checks soon after a change, and
-        on an idle node all tasks wake together, which saves CPU time.
+        The main loop runs on every change, and otherwise about once a second. So on an idle node all periodic tasks
+        wake together, which saves CPU time.
         """
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
         assert task is not None

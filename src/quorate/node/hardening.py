@@ -1,7 +1,7 @@
-"""Protect the sentinel from running out of memory, CPU time and file descriptors.
+"""Protect the sentinel (the node's supervisor process) from running out of memory, CPU time and descriptors.
 
-`log` writes the sentinel's log, and `acquire_process_lock` ensures that only one sentinel runs. The sentinel imports
-this module, so it uses only the standard library.
+This module also has the sentinel's log function and its single-instance lock. This module uses only the standard
+library.
 """
 
 from __future__ import annotations
@@ -118,8 +118,8 @@ def drop_priority() -> None:
 def harden(options: Mapping[str, object]) -> None:
     """Protect this process from running out of memory, CPU time and descriptors. `options` come from node.toml.
 
-    Each memory page is locked on first use, so it is never swapped out. The process gets real-time scheduling, and the
-    OOM killer picks it last. A measure that fails is logged, and the others are still applied.
+    Lock its memory, use real-time scheduling, raise the open-file limit, and opt out of the OOM killer. A measure that
+    fails is logged, and the others are still applied.
     """
     realtime_priority = int(str(options.get("realtime_priority", 10)))
     if options.get("lock_memory", True) and ctypes.CDLL(None).mlockall(_MCL_CURRENT | _MCL_FUTURE | _MCL_ONFAULT) != 0:

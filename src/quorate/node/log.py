@@ -1,12 +1,10 @@
-"""Write the daemon's log: one JSON line per event on standard error, which the sentinel redirects to a file.
+"""Write the daemon's log: one JSON line per event on standard error, which is redirected to a file.
 
-Event names are short and fixed, so that lines can be filtered by event. The human-readable message is in the `detail`
-field.
+Event names are short and fixed, for filtering. The human-readable message is in the `detail` field. The cluster
+property `log_level` sets the minimum level, and `log_level` in node.toml can make one node more verbose.
 
-The cluster property `log_level` sets the minimum level. `log_level` in node.toml can make one node more verbose.
-
-This module imports little, because a killed daemon must restart and renew the node's lease before it expires. A logging
-library took a fifth of the daemon's startup time (docs/decisions/0024).
+No third-party logging library is used: one took a fifth of the daemon's startup time, and a killed daemon must restart
+before the node's lease expires (docs/decisions/0024).
 """
 
 from __future__ import annotations

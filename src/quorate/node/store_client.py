@@ -125,10 +125,9 @@ MAX_READ_ATTEMPTS: Final = 3
 
 
 async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> ResponseOutcome:
-    """Read from the store, and send the read again whenever no response comes within `max_wait_s`.
+    """Read from etcd, and send the read again whenever no response comes within `max_wait_s`.
 
-    Return the first response, even a late one: otherwise no lease could be renewed while the store is slow. Raises
-    StoreError.
+    Earlier attempts stay open and the first response wins, so that a slow etcd still serves reads. Raises StoreError.
     """
 
     async def send(timeout_s: float) -> ResponseOutcome:
@@ -155,8 +154,7 @@ RESEND_AT_TIMEOUT_FRACTIONS: Final = (0.25, 0.35)
 async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> CommitResult:
     """Execute an etcd transaction, and resend it if the response is slow. Raises StoreError.
 
-    A transaction can be lost during a leader election. It is resent only if it writes a key that it also compares,
-    because etcd can then apply at most one attempt.
+    A request can be lost in a leader election. Only a compare-and-swap is resent, because it cannot be applied twice.
     """
     written = {write.key for write in request.writes}
     is_executed_once = any(guard.key in written for guard in request.guards if not isinstance(guard, ValueEquals))

@@ -1,7 +1,7 @@
-"""The actions that users can run on an object, and their predicted consequences.
+"""The actions that users can run on a group, node or resource, and their predicted effects.
 
-Every action has the same dialog: options, the consequences from the cluster's preview, a reason for the history, and
-the equivalent command. The console and `quorate top` both show it.
+The web console and `quorate top` show the same dialog for each action: its options, its predicted effects, a reason for
+the audit log, and the equivalent CLI command.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ Badge = tuple[str, str]
 def group_badge(state: GroupState, desired: DesiredState, *, at_risk: bool = False, is_stale: bool = False) -> Badge:
     """Return the badge for a group's state.
 
-    `at_risk` means that one node failure would take the group offline. `is_stale` means that the state may be stale.
+    `at_risk` means that one node failure would take the group offline. `is_stale` means that the data may be outdated.
     """
     if is_stale and state != "suspended":  # a node knows this state without the store
         return "old", f"was {humanize_identifier(state)}"

@@ -1,7 +1,4 @@
-"""The cluster summary on every console page: the state, three status indicators, and the data's age.
-
-`quorate top` shows the same.
-"""
+"""The cluster summary on every web console page and in `quorate top`: state, status indicators and data age."""
 
 from __future__ import annotations
 
@@ -57,7 +54,7 @@ class ClusterSummary(LocalValue):
 
     @property
     def is_stale(self) -> bool:
-        """Return True if the node has no majority, so the page's data is stale."""
+        """Return True if the page's data may be outdated: the node's cache is too old, or the cluster has no quorum."""
         # Without a majority, lost voters are not recorded, but the cache ages.
         timeout_s = LAGGING_DATA_AGE_S if self.me.lease_over else STALE_DATA_AGE_S
         return self.age_s >= timeout_s or len(self.status.store.voters_up) < self.status.store.majority
@@ -100,7 +97,7 @@ def with_display_state(group: GroupView, clock: DisplayClock) -> GroupView:
 
 
 def is_online_or_stopped(group: GroupView) -> bool:
-    """Return True unless the group should be online but is not."""
+    """Return True if the group is online, or if its desired state is offline."""
     return group.desired_state == "offline" or group.state == "online"
 
 

@@ -68,7 +68,7 @@ def _connected(members: Mapping[str, DependencyView], about: str) -> dict[str, D
 
 
 def _edges(one: DependencyView, shown: Mapping[str, DependencyView]) -> Iterator[str]:
-    """Multi-line ids keep the *and* and *or* nodes distinct from resources."""
+    """Yield the DOT edges of a resource. The IDs of *and* and *or* nodes have a line break, unlike resource names."""
     resource = needs_all = _quoted(one.resource)
     if len(one.parts) > 1:
         needs_all = _quoted(one.resource, "and")

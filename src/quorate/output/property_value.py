@@ -1,4 +1,4 @@
-"""Formats and splits property values."""
+"""Formats property values for display, and parses comma-separated list values."""
 
 from __future__ import annotations
 

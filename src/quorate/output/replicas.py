@@ -14,12 +14,12 @@ _LABELS: Final = {"complete": "in sync", "answered": "responding", "silent": "un
 
 
 def replica_state_label(role: str) -> str:
-    """Return a replica's state as users read it. The API keeps the words of 1.x, whose upgrade command parses them."""
+    """Return the display label for a replica's state. The API's state names are kept for Quorate 1.x."""
     return _LABELS.get(role) or humanize_identifier(role)
 
 
 def replicas_section(found: ReplicationView | None) -> tuple[Section, ...]:
-    """Return the section on the replicas, or nothing if the group has none."""
+    """Return the output section that lists a group's replicas, or () if the group has none."""
     if found is None:
         return ()
     rows = tuple(
@@ -44,7 +44,7 @@ def replicas_summary(groups: tuple[GroupView, ...], title: str) -> tuple[Section
 
 
 def backups_text(times: BackupTimes | None) -> str:
-    """Return the ages of the last backup and the last verification."""
+    """Return text that says how long ago the last backup was taken, and how long ago one was verified."""
     if times is None:
         return ""
     now_s = datetime.now(UTC).timestamp()

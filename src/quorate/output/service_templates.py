@@ -1,4 +1,4 @@
-"""The templates of `quorate add` and the console's wizard: their questions, and the resulting changes."""
+"""Service templates for `quorate add` and the console's wizard: input fields, and the resources to create."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ NODE_FIELD_PREFIX: Final = "node:"
 
 
 class TemplateField(LocalValue):
-    """An input field of a service template. Errors in the property of the same name appear next to it."""
+    """An input field of a service template. It also shows the errors of the property with the same name."""
 
     name: str
     label: str
@@ -39,7 +39,7 @@ class TemplateField(LocalValue):
 
 
 class ServiceTemplate(LocalValue):
-    """A template for one kind of highly available service. `quorate add` has an option named `key`."""
+    """A template for one kind of highly available service. `key` is its option name in `quorate add`."""
 
     key: str
     title: str
@@ -194,7 +194,7 @@ def _with_routing(template: ServiceTemplate) -> ServiceTemplate:
 
 
 def _with_instances(template: ServiceTemplate) -> ServiceTemplate:
-    """Only stateless servers can run as a cloned group."""
+    """Add the input field for the number of instances, if the template's service can be cloned."""
     if template.key not in {"unit", "program", "agent", "container"}:
         return template
 
@@ -230,7 +230,7 @@ def virtual_ip_group_name(answers: FormValues) -> str:
 
 
 def group_settings(answers: FormValues, resources: tuple[NewResource, ...]) -> dict[str, dict[str, PropertyValue]]:
-    """Map the name of each group of a new service to its properties, except for the preferred owners."""
+    """Return the properties of each group of a new service, by group name. Preferred owners are not included."""
     name = answers.get("name", "")
     if not _is_cloned(answers) or _INSTANCES not in selected_template(answers).questions:
         return {name: {}}
@@ -277,7 +277,7 @@ def _virtual_machine(answers: FormValues) -> tuple[NewResource, ...]:
 
 
 def _share(answers: FormValues, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
-    """The virtual IP starts last, so that clients wait instead of getting errors."""
+    """Return the resources of a file share. The virtual IP starts last, so clients wait instead of failing."""
     disk = _disk(answers)
     server = _resource(answers, SERVER_RESOURCE_NAME, kind, disk, {**_pick(answers, "directory"), **properties})
     return (*disk, server, *_address(answers, (server,)))
@@ -293,7 +293,7 @@ def _smb_share(answers: FormValues) -> tuple[NewResource, ...]:
 
 
 def _redis(answers: FormValues) -> tuple[NewResource, ...]:
-    """Redis acknowledges a write before a replica has it, so a failover must be allowed to lose writes."""
+    """Return a Redis service's resources. Redis replicates asynchronously, so they allow a lossy failover."""
     *first, server = _server(answers, "redis", _pick(answers, "password"))
     return (*first, replace(server, common={**server.common, "acceptable_loss": "any"}))
 
@@ -461,7 +461,7 @@ def service_resources(answers: FormValues) -> tuple[NewResource, ...]:
 
 
 def _possible_owners(answers: FormValues) -> tuple[str, ...]:
-    """An empty result means all nodes."""
+    """Return the nodes on which the service may run, or () if the form excludes no node."""
     return (
         _allowed_nodes(answers)
         if any(key.startswith(NODE_FIELD_PREFIX) and value == "never" for key, value in answers.items())

@@ -1,4 +1,4 @@
-"""Formats the headline and the closing details of the cluster status."""
+"""Formats the first line and the last section (votes, timings) of `quorate status`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ def is_outdated(status: ClusterStatus) -> bool:
 
 
 def status_headline(status: ClusterStatus) -> str:
-    """Summarize the cluster's state in one line. If the data is stale, the line says so and omits counts."""
+    """Summarize the cluster's state in one line. Stale data is flagged, and gets no node and group counts."""
     errors = sum(one.severity is Severity.ERROR for one in status.problems)
     counts = (("error", errors), ("warning", len(status.problems) - errors))
     problems = join_names([pluralize(number, kind) for kind, number in counts if number] or ["no problems"])

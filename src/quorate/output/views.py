@@ -145,7 +145,7 @@ def event_lines(event: Event) -> list[str]:
 
 
 def status_page(status: ClusterStatus, *, verbose: bool = False) -> Page:
-    """Return the page of `quorate status`. `verbose` adds the epoch, the revision and the network metrics."""
+    """Return the output of `quorate status`. `verbose` adds internal counters and the network metrics."""
     networks = network_table(status.networks, with_metric=verbose)
     old = " (outdated)" if is_outdated(status) else ""
     return Page(
@@ -273,7 +273,7 @@ def _groups(groups: tuple[GroupView, ...]) -> Table:
         return location_text(group) or "-"
 
     def differing(group: GroupView) -> str:
-        """Return the resources whose state the group's state does not imply."""
+        """List the group's resources whose state differs from the group's, such as one that has failed."""
         told = {"on_hold": "offline", "failed": "online"}.get(group.state, group.state)  # name what has failed
         return ", ".join(f"{r.name} {humanize_identifier(r.state)}" for r in group.resources if r.state != told)
 
@@ -450,7 +450,7 @@ def _set_ready_condition(one: GroupSetView) -> str:
 
 
 def _entry(kind: type[V], page: Callable[[V], Page]) -> dict[type[Value], Callable[[Any], Page]]:
-    """Let mypy check that the function accepts this type of view."""
+    """Return `{kind: page}`. The signature makes mypy check that the function `page` accepts a `kind`."""
     return {kind: page}
 
 

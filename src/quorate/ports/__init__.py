@@ -1,1 +1,1 @@
-"""The interfaces through which the core uses the outside world. Each has an in-memory fake for tests."""
+"""The interfaces (ports) through which the core logic does I/O. Each has an in-memory fake for tests."""

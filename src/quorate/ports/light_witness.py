@@ -1,7 +1,7 @@
-"""The port for a light witness: a two-node tie-breaker record with read and compare-and-swap.
+"""The interface to a light witness: a two-node cluster's tie-breaker record on a share or object store.
 
-Its adapters are in `adapters.quorum_storage`, and its in-memory fake is in `light_witness_memory`.
-`core.quorum.light_witness` decides which node may write which record.
+Unlike a full witness, it runs no etcd member. The implementations are in `adapters.quorum_storage`, and
+`core.quorum.light_witness` decides which node may write the record.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ class WitnessLost(Exception):
 
 
 class LightWitness(Protocol):
-    """Access to the record, on a share or object store, that decides which of two nodes may run alone."""
+    """Reads and updates the tie-breaker record that decides which of two nodes may run alone."""
 
     async def check(self) -> tuple[Problem, ...]:
-        """Test the share or object store, leaving nothing behind. Return the problems; none if it is usable."""
+        """Test the witness share or object store, and delete the test data. Return the problems found, if any."""
         ...
 
     async def read(self) -> LightWitnessRecord | None:

@@ -1,13 +1,12 @@
-"""The port for the quorum storage, which holds the data of the quorum resource's etcd member (design §3).
+"""The interface to the quorum storage: a shared disk or directory with the data of a tie-breaking etcd member.
 
-At most one node controls the storage, and records that in a *claim* on it. The node must increment the claim's renewal
-counter at least once per lease period. A node that cannot do so stops the member and releases the storage.
+At most one node, the *holder*, runs that member (design §3). The holder writes a *claim* record to the storage, and
+increments a counter in the claim at least once per lease period. If that fails, the holder must stop the member.
 
-Another node that wants control polls the claim. If the storage's lock is released when its holder dies, that node may
-take over as soon as the lock is free. Otherwise the counter must first stay unchanged for longer than a lease period.
+Another node may take over once the counter has not changed for longer than a lease period. If the storage has a lock
+that is released when the holder dies, a free lock is enough.
 
-The claim also has the member's Raft position, which reveals outdated storage, such as a restored snapshot. The adapters
-are in `adapters.quorum_storage`, and the in-memory fake is in `quorum_storage_memory`.
+The claim also contains the member's Raft position, to detect outdated storage such as a restored snapshot.
 """
 
 from __future__ import annotations
@@ -59,7 +58,7 @@ class ClaimState(LocalValue):
 
 
 class StorageLost(Exception):
-    """Raised if the quorum storage does not respond, or another node controls it. Stop its etcd member."""
+    """Raised if the quorum storage is unreachable or held by another node. The caller must stop etcd on it."""
 
 
 class ClaimRefused(Exception):
@@ -85,7 +84,7 @@ class QuorumStorageHandle(Protocol):
     def descriptors(self) -> tuple[int, ...]:
         """The file descriptors that every process that writes to the quorum storage must inherit.
 
-        The lock on a directory, or the mount of a disk, is released when all duplicates of them are closed.
+        The storage stays locked (a directory) or mounted (a disk) until the last of these processes has closed them.
         """
         ...
 
@@ -144,15 +143,15 @@ class QuorumStorage(Protocol):
         newest: RaftPosition,
         known: bool = False,
     ) -> QuorumStorageHandle:
-        """Take control of the quorum storage for one node.
+        """Take control of the quorum storage for `node`, by writing a claim (an ownership record) to it.
 
-        `known` is True if the cluster has used this storage before. Then storage without a claim of the cluster is
-        refused: it is a different one, or an empty directory on which nothing is mounted.
+        Set `known` if the cluster has used this storage before. Storage without a claim is then refused, because it may
+        be an unmounted directory. `newest` is the latest Raft position that the caller knows.
 
-        `unchanged_claim` is the claim that the caller has seen unchanged for longer than a lease. It is None if the
-        caller relies on a free lock, or if there is no claim. `newest` is the latest progress that the caller knows.
+        `unchanged_claim` is the previous holder's claim, which the caller has seen unchanged for longer than a lease
+        period. Pass None if there is no claim, or if a free lock shows that the holder has died.
 
-        Raises StorageLost. Raises ClaimRefused if another node has control, if the claim has changed, if the storage
-        belongs to another cluster, if it is `known` but empty, or if its progress is older than `newest`.
+        Raises StorageLost. Raises ClaimRefused if another node holds the storage, if the claim has changed, or if the
+        storage belongs to another cluster or is older than `newest`.
         """
         ...

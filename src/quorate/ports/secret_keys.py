@@ -1,6 +1,6 @@
-"""The port for the keys that encrypt secret values (decision 0146).
+"""The interface for encrypting and decrypting secret property values (decision 0146).
 
-`adapters.encryption.Keyring` implements it with a node's key file, and with the passphrase of a backup.
+`adapters.encryption.Keyring` implements it. The keys come from a node's key file or from a backup's passphrase.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ PASSPHRASE_KEY_NAME: Final = "pass phrase"  # noqa: S105 - a name
 
 
 class DecryptionError(Exception):
-    """Raised if a secret's key is missing, or if the secret is corrupt or bound to another location."""
+    """Raised if a secret cannot be decrypted: missing key, corrupt data, or wrong `location` argument."""
 
 
 class SecretKeys(Protocol):
-    """Encrypts secret values with the newest key, and decrypts them with the key that encrypted them."""
+    """Encrypts secret values with the newest key, and decrypts secrets made with any known key."""
 
     def seal(self, value: PropertyValue, location: str, set_by: str) -> Secret:
-        """Encrypt a value, bound to `location`. Raises DecryptionError if there is no key."""
+        """Encrypt a value. Decryption needs the same `location`. Raises DecryptionError if there is no key."""
         ...
 
     def open(self, secret: Secret, location: str) -> PropertyValue:

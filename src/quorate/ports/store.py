@@ -1,14 +1,13 @@
-"""The port for the cluster database (design §3).
+"""The interface to the cluster database, which is etcd (design §3).
 
-A call can raise these errors. Each line says what the error means and what to do:
+A call can raise these subclasses of StoreError:
 
-    StoreError
-    ├── StoreUnavailable    nothing was executed; retry later
-    ├── CommitOutcomeUnknown      the commit was executed, or may still be executed, or never will be; read to find out,
-    │                       but expect that it may be executed after that read (design §4 rule 8)
-    ├── Compacted           a watch requested a compacted revision; read everything again, then watch
-    ├── StoreRefused        the store will never accept this request (too large, malformed); a bug in Quorate
-    └── StoreAlarm          etcd has raised an alarm (NOSPACE, CORRUPT); an operator must act
+    StoreUnavailable      The request was not executed. Retry later.
+    CommitOutcomeUnknown  The commit may have been executed. Read to find out, but note that the commit can still
+                          be executed after that read (design §4 rule 8).
+    RevisionCompacted     A watch requested a compacted revision. Read everything again, then watch.
+    StoreRefused          The request is too large or malformed, which is a bug in Quorate.
+    StoreAlarm            etcd has raised an alarm (NOSPACE, CORRUPT). An operator must act.
 
 The adapter for etcd is in `adapters.etcd`, and the fake is in `fakes.store_memory`.
 """

@@ -20,8 +20,8 @@ class Worker(Protocol):
     async def run(self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         """Run a module-level function in the worker process, and return its result or raise its exception.
 
-        Raises Refused at a time or memory limit. A thread pickles the arguments, so they must not change meanwhile. The
-        job can be killed at any moment.
+        Raises Refused if the function exceeds a time or memory limit. The worker process can be killed at any moment.
+        Do not modify the arguments during the call, because another thread pickles them.
         """
         ...
 
@@ -35,6 +35,6 @@ class DaemonObjectRef(LocalValue):
 def by_reference(target: T) -> T:
     """Wrap an argument of a worker job, so that the job gets a proxy whose method calls run in the daemon.
 
-    These calls block, even those of coroutines. Their results are cached for the duration of the job.
+    Calls on the proxy are synchronous, even for async methods. Their results are cached until the job ends.
     """
     return cast("T", DaemonObjectRef(target))

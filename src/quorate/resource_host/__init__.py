@@ -1,1 +1,1 @@
-"""The resource host: the process that runs the code of resource types."""
+"""The resource host: a process, separate from the daemon, that starts, monitors and stops resources."""

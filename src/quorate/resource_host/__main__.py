@@ -1,6 +1,6 @@
-"""Parse a resource host's command line, and start it with `resource_host.runner`.
+"""The entry point of a resource host, the process that starts, monitors and stops resources.
 
-Tests can pass `-` for `--lease`, `--holdings` or `--guard`, to run the resource host without that part.
+Tests can pass `-` as the path for `--lease`, `--holdings` or `--guard`, to disable that safety mechanism.
 """
 
 from __future__ import annotations

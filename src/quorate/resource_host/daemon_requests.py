@@ -1,6 +1,6 @@
-"""Forward API requests from resources' programs to the node's daemon, and wait if the daemon is restarting.
+"""Forward API requests from the programs that resources run to the node's Quorate daemon.
 
-A program must not fail because the daemon restarts. So an unanswered request is resent when the next daemon connects.
+A daemon restart must not make a program fail. So unanswered requests are resent when the daemon reconnects.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ LOCKS_URL_PATH: Final = "/v1/locks"
 class DaemonRequestForwarder:
     """Forwards API requests from resources' programs to the daemon, and resends them after a daemon restart.
 
-    `send` sends a request to the newest daemon, and does nothing if none is connected.
+    The callback `send` transmits one request, or drops it if the daemon is not connected.
     """
 
     def __init__(self, send: Callable[[RequestToCluster], None]) -> None:
@@ -67,7 +67,7 @@ class DaemonRequestForwarder:
     def release_locks(self, instance: Instance) -> None:
         """Ask the daemon to release the cluster locks of a resource whose programs have exited.
 
-        The response is not awaited. If no daemon is connected, the next one learns the current locks when it connects.
+        This does not wait for a response. A disconnected daemon gets the list of held locks when it reconnects.
         """
         request = ProgramRequest(method="DELETE", path=LOCKS_URL_PATH)
         self._send(RequestToCluster(uuid.uuid4().hex, instance.resource_id, instance.token, request))

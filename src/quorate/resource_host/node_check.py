@@ -1,7 +1,7 @@
-"""A subprocess that runs one resource type's preflight checks for a new resource. The daemon starts it.
+"""A subprocess of the daemon that runs a resource type's preflight checks before a resource is created.
 
-It reads a `PreflightRequest` from stdin, and prints a `PreflightResult`. The type runs only in this process, so its
-code cannot stall the daemon. It has no lease, so it can start nothing and add no address.
+It reads a `PreflightRequest` from stdin, and prints a `PreflightResult`. A separate process keeps the type's code from
+stalling the daemon. The checks cannot start programs or add addresses through their `Context`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Detect a network outage that the lease survives, so that it does not fail health checks (decision 0283).
+"""Detect network outages that are too short to expire the node's lease, so that they do not fail health checks.
 
-During such an outage, replicated and shared disks block on the network, and so does every program that uses them. A
-resource host sees the outage on its lease page: the renewals stop.
+During an outage, programs that use replicated or network disks block, although they are healthy. An outage is detected
+as an unusually long gap between two lease renewals (decision 0283).
 """
 
 from __future__ import annotations
@@ -46,5 +46,5 @@ class OutageDetector:
             self._renewed_s, self._lease_until_s = now_s, now_s + left_s
 
     def may_have_affected(self, began_s: float) -> bool:
-        """Return True if an outage may have caused the failure of a check that started at this time."""
+        """Return True if a network outage may have caused the failure of a health check started at `began_s`."""
         return began_s < min(self._recovered_s, self._deadline_s)

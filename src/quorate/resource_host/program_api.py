@@ -1,4 +1,4 @@
-"""Handle the HTTP requests that resources' programs send to the cluster, locally or by forwarding to the daemon."""
+"""Handle the HTTP requests that resources' programs send to the cluster. Some are forwarded to the daemon."""
 
 from __future__ import annotations
 

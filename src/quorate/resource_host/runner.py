@@ -1,16 +1,14 @@
-"""Run a resource host, which receives the daemon's commands, runs resource types, and sends reports.
+"""Run a resource host: the process that starts, monitors and stops resources on the daemon's commands.
 
-`resource_host.server` receives the commands. `ResourceHostRunner` checks each command's fencing token, and rejects
-commands that are older than the newest one. Each resource has its own instance with a state machine. A resource host
-knows no groups, dependencies or policies: it executes commands as long as the lease is valid.
+`ResourceHostRunner` rejects commands with an outdated fencing token, and passes the others to the resource's state
+machine. Groups, dependencies and policies are left to the daemon. If the daemon disconnects, the resources keep
+running.
 
-If the daemon disconnects, the resources keep running. When the lease expires, the sentinel freezes the resource host.
-Otherwise every resource is terminated immediately, and none comes online until there is a new lease. On SIGTERM, the
-resource host terminates all resources and exits with status 0.
+When the node's lease expires, the sentinel (the node's supervisor process) may freeze this process. If it does not, the
+resource host terminates all resources immediately, and starts none until there is a new lease.
 
-The resource host starts its process helper, then the watchdog thread, then the server. On shutdown, the server rejects
-commands, and all resources are terminated. Then any remaining programs are killed, and the process helper exits. The
-watchdog thread and the server stop last.
+On SIGTERM, the resource host rejects further commands, terminates all resources, kills any remaining programs, and
+exits with status 0. The watchdog thread and the command server stop last.
 """
 
 from __future__ import annotations
@@ -204,12 +202,12 @@ class ResourceHostRunner:
             self.log(resource_id, "warning", message)
 
     async def register_side_effects(self, instance: Instance) -> None:
-        """Register with the sentinel that the resource may make changes that only its resource type can undo."""
+        """Tell the node's supervisor (the sentinel) that killing processes is not enough to stop this resource."""
         if instance.kind.manifest.changes_more:
             await self._handles.register(instance.resource_id, OtherHandle(instance.resource_id))
 
     async def release_side_effects(self, instance: Instance) -> None:
-        """Notify the sentinel that the resource type has undone all of the resource's changes to this node."""
+        """Tell the node's supervisor (the sentinel) that the resource has undone all its changes to this node."""
         if instance.kind.manifest.changes_more:
             await self._handles.release(instance.resource_id, OtherHandle(instance.resource_id))
 
@@ -271,7 +269,7 @@ class ResourceHostRunner:
         )
 
     def handle_resume(self) -> None:
-        """After a freeze, terminate the resources that the sentinel has killed, so they are not reported as failed."""
+        """After a lease expiry froze this process, mark killed resources as terminated rather than failed."""
         if self._lease is not None and (total_s := total_frozen_s()) != self._paused_s:
             self._paused_s = total_s
             self._on_lease_expired(frozenset(self._instances) - self._lease.resumed_resources())
@@ -335,7 +333,7 @@ class ResourceHostRunner:
         task.add_done_callback(lambda _: self._opening.pop(resource_id))
 
     async def _run_agent(self, spec: channel.Open, action: AgentAction) -> str:
-        """Run an OCF agent action in a temporary `Instance`, because `spec` may not be the current one."""
+        """Run an OCF agent action in a temporary `Instance`, because `spec` may be an earlier configuration."""
         kind = await in_thread(find_type, spec.type_name)
         properties = resolve_properties(kind.manifest, spec.properties, spec.secrets)
         instance = Instance(spec, kind, properties, self, is_probe_only=True)
@@ -470,7 +468,7 @@ class ResourceHostRunner:
         self._open(command, is_read=True)
 
     def _can_replace(self, previous: Instance, command: channel.Open) -> bool:
-        """Return True if the resource is offline in a dedicated resource host, so its type's code can be reloaded."""
+        """Return True if a resource's type can be reloaded: the resource is offline, and has its own host process."""
         is_offline = previous.resource.phase is phases.Phase.OFFLINE
         return self._type_limits is not None and is_offline and previous.spec.type_name == command.type_name
 

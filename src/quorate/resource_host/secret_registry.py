@@ -1,7 +1,7 @@
 """Track the secrets that resource types have read, and mask them in everything that a resource host reports.
 
-Each resource has its own mask. With a shared mask, a program could print guesses, and see which of them is another
-resource's secret.
+A resource's output is masked only with its own secrets. Otherwise a program could print guesses, and learn another
+resource's secret from which guess gets masked.
 """
 
 from __future__ import annotations

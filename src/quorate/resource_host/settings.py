@@ -8,7 +8,7 @@ from quorate.model.base import LocalValue
 
 
 class HostSettings(LocalValue, kw_only=True):
-    """The command-line options of a resource host. An optional path is None if a test has disabled it with `-`."""
+    """The command-line options of a resource host. A path is None if its option was `-`, which only tests use."""
 
     name: str
     socket: Path

@@ -1,8 +1,8 @@
 """Find and stop OCF resources that were left running on this node (decision 0208).
 
-The daemon requests that with `FindRunningResource`, for resources that should not be running here. After a resource
-host dies, its successor does it unprompted, and reports these resources as stopping, so their groups cannot start
-elsewhere meanwhile.
+The daemon sends `FindRunningResource` for resources that should not be running here. A resource host that restarts
+after a crash also stops the resources that it had started. It reports them as stopping, so that their groups cannot
+start on another node meanwhile.
 """
 
 from __future__ import annotations
@@ -49,9 +49,9 @@ class StrayResourceCleaner:
         """The state of each resource that a crashed resource host left running, until it has stopped."""
 
     async def search(self, command: channel.FindRunningResource) -> channel.ControlResponse:
-        """Probe an OCF resource, and return what is still active.
+        """Stop a leftover OCF resource if the cluster started it on this node and `command.may_stop` is set.
 
-        Stop it if allowed and the cluster started it here.
+        Otherwise only probe the resource, and return a description of what is running.
         """
         marker = await in_thread(self._markers.read, command.resource_id)
         spec = marker.spec if marker is not None else command.spec
@@ -76,8 +76,8 @@ class StrayResourceCleaner:
     async def stop_without_lease(self, resources: Iterable[str]) -> list[str]:
         """Stop these OCF resources after the node's lease has expired. Return a message for each failure.
 
-        Groups stop concurrently, and each group's resources in the given order. The start markers are kept, because the
-        sentinel may die before it has the result.
+        Groups stop concurrently, and each group's resources in the given order. The start marker files are kept, so
+        that the stop can be repeated if the requesting process (the sentinel) dies before it gets the result.
         """
         failures, groups, semaphore = (
             list[str](),

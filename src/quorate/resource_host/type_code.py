@@ -1,4 +1,4 @@
-"""Protect a resource host from what the code of resource types raises and reports.
+"""Protect a resource host from faulty resource types: unusual exceptions, bad messages and report floods.
 
 Without this module, `sys.exit()` in one type would exit the resource host, and one unserializable message would hide
 the states of all its resources from the daemon.
@@ -34,8 +34,8 @@ class WrappedBaseException(Exception):
 async def call_type_method(call: Callable[[], Awaitable[ResultT]]) -> ResultT:
     """Call a method of a resource type, wrapping SystemExit and similar exceptions in WrappedBaseException.
 
-    CancelledError propagates only if the resource host canceled the call. A type can also raise it by mistake, for
-    example by awaiting a task that it has canceled.
+    CancelledError propagates only if the resource host canceled the call. It is wrapped too if the type raised it by
+    mistake, for example by awaiting a canceled task.
     """
     try:
         return await call()

@@ -1,12 +1,10 @@
-"""Limit the processes and memory of a resource type that has a dedicated resource host.
+"""Limit the processes and memory of a resource type that runs in its own resource host process.
 
-A type should start programs with `context.processes`. Those run outside these limits, and stop with the resource. But
-its code can also spawn processes directly, for example with `subprocess`, and a bug can become a fork bomb. So
-everything that the host spawns directly is in a cgroup with a low `pids.max`. These processes are killed when the
-resource is offline, and before a new host starts. The host's process helpers leave this cgroup
-(`adapters.process.helper`).
+A type should start programs with `context.processes`, to which these limits do not apply. But its code can also spawn
+processes directly, for example with `subprocess`, and a bug can become a fork bomb. So directly spawned processes run
+in a cgroup with a low `pids.max`. They are killed when the resource goes offline, and when the resource host restarts.
 
-If the machine does not let the node create cgroups, only the memory is limited.
+If cgroups cannot be created on this machine, only the memory is limited.
 """
 
 from __future__ import annotations

@@ -1,18 +1,15 @@
-"""The watchdog thread, which makes the resource host exit if its event loop hangs.
+"""The watchdog thread, which enforces the node's lease and makes the resource host exit if it hangs.
 
-The thread monitors the lease page (design §2(a)), the running calls, and the event loop itself (behaviours 04 §1.1). It
-checks them when the lease expires, and at least every `MAX_CHECK_INTERVAL_S` while a resource runs.
+When the lease expires, the thread waits briefly, because the sentinel (the node's supervisor process) may freeze this
+process instead. Then the thread tells the event loop to terminate all resources. If they do not stop in time, the
+thread exits the process, and the kernel kills the resources' programs (design §2(a)).
 
-When the lease expires, the sentinel has a moment to freeze this process. After that, the thread tells the event loop to
-terminate all resources that were started under that lease. If one is still running after the timeout on the lease page,
-the thread exits the process. The kernel then kills the resources' programs too.
+The process can be frozen at any point. So the thread always reads the clock before the lease: after a freeze, it may
+compare an old time with a renewed lease, which is harmless.
 
-This process can be frozen between any two steps. So it always reads the clock before the lease: an old time with a new
-lease terminates nothing.
-
-The thread also exits the process if a call into a resource type times out, or if the event loop is unresponsive for the
-shortest timeout of the running calls. First it dumps the stacks of all threads to stderr, and writes the name of the
-hanging call to a file next to the socket.
+The thread also exits the process if a call into a resource type times out, or if the event loop is blocked for as long
+as that timeout (behaviours 04 §1.1). First it dumps all stacks to stderr, and writes the name of the hung call to a
+file.
 """
 
 from __future__ import annotations
@@ -47,10 +44,10 @@ EVENT_LOOP_PING_INTERVAL_S: Final = 0.5
 
 
 class WatchdogThread:
-    """Makes the resource host exit if its event loop hangs.
+    """Makes the resource host exit if its event loop hangs, or if resources outlive the node's lease.
 
-    When the lease expires, `on_lease_expired` is called in the event loop with the ids of the resources to terminate.
-    `on_resumed` is called there after a suspension.
+    Both callbacks run in the event loop. `on_lease_expired` gets the ids of the resources to terminate. `on_resumed` is
+    called when the process continues after it was frozen.
     """
 
     def __init__(
@@ -131,9 +128,9 @@ class WatchdogThread:
                 self._woken.clear()
 
     def check_lease(self, now_s: float) -> float:
-        """Have resources terminated if the node's lease has expired. Return the seconds until the next check.
+        """If the node's lease has expired, tell the event loop to terminate the resources.
 
-        Exits the process if they do not stop in time.
+        Exit the process if they do not stop in time. Return the seconds until the next check.
         """
         if self._lease is None:
             return MAX_CHECK_INTERVAL_S

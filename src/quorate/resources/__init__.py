@@ -78,8 +78,8 @@ def built_in_name(type_name: str) -> str:
 def find_type(type_name: str) -> type[ResourceType]:
     """Return the class of a resource type, given its name, an alias or `module:Class`. Raise UnknownType.
 
-    This also imports the code of custom types, so only resource hosts and the CLI may call it for them
-    (`custom_types`).
+    For a custom type, this imports third-party code, which could hang. So the daemon must not call it for custom types;
+    only resource hosts and the CLI may.
     """
     if name := built_in_name(type_name):
         built_in: type[ResourceType] = _import_object(BUILT_IN_TYPES[name])

@@ -1,9 +1,9 @@
 """The resource type Container, which runs a container with Podman.
 
-Podman runs in the resource's sandbox, together with the container and its monitor (`conmon`). So the container cannot
-outlive the resource or its node's lease. Podman does not notice when a sandbox is killed, and keeps reporting the
-container as running. Its state is therefore never trusted: a start replaces the container, and the resource is alive
-while a process runs in the sandbox.
+Podman, `conmon` and the container all run in the resource's sandbox, a set of processes that are killed together. So
+the container cannot outlive the resource or the node's lease. After such a kill, Podman still reports the container as
+running, so Podman's state is never trusted. Each start replaces the container, and the resource counts as alive while
+any process runs in the sandbox.
 """
 
 from __future__ import annotations
@@ -117,7 +117,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of a Container, as typed values."""
+    """The type-specific properties of a Container resource, as typed values."""
 
     image: str
     archive: str

@@ -1,4 +1,4 @@
-"""Shared helpers for replicated databases whose data directory exists before the resource does."""
+"""Helpers with which replicated resource types, such as PostgreSQL, take over data that already exists."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ async def require_no_server(key: ServerKey) -> None:
 
 
 def no_data_error(directory: str) -> CannotComeOnlineHere:
-    """Return the error for a resource that should adopt existing data (`take_over`) that no node has."""
+    """Return the error to raise if the property `take_over` is set, but no node has a database to take over."""
     return CannotComeOnlineHere(
         f"take_over is true, but no node has a database in {directory}; mount its disk, or correct data_directory"
     )

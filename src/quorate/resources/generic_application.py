@@ -140,7 +140,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of a Generic Application, as typed values."""
+    """The type-specific properties of a Generic Application resource, as typed values."""
 
     command_line: str
     working_directory: str
@@ -272,7 +272,7 @@ class GenericApplication(ResourceType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the program runs. Log the limits that the program has reached since the last check."""
+        """Return True if the program is running. Also log any memory or process limit that it has newly reached."""
         if self._program is None or not self._program.running:
             return False
         limits = self._program.limits_reached

@@ -1,10 +1,10 @@
 """The resource type Generic Script, which runs a service through an LSB-style init script.
 
-The script is called with `start`, `stop` or `status`, always in the same sandbox. So `start` can leave a daemon
-running, `status` and `stop` find it, and nothing can outlive the resource.
+The script's `start`, `stop` and `status` actions share one sandbox (a set of processes that are killed together). So
+`start` can leave a daemon running, but no process can outlive the resource.
 
-After a sandbox is killed, stale files may still say that the service runs. So `stop` is called before `start`, unless
-this instance's last call was a successful `stop`.
+After a kill, a stale PID file may say that the service still runs. So `stop` is called before `start`, unless the
+script's last action was a successful `stop`.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of a Generic Script, as typed values."""
+    """The type-specific properties of a Generic Script resource, as typed values."""
 
     script: str
     user: str
@@ -142,7 +142,7 @@ class GenericScript(SandboxedService):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the script's `status` succeeds, and False if not started. Else raise ResourceFailed."""
+        """Return True if the script's `status` succeeds, or raise ResourceFailed. Return False before a start."""
         if self._sandbox is None:
             return False
         try:
@@ -156,7 +156,7 @@ class GenericScript(SandboxedService):
 
     @override
     async def terminate(self) -> None:
-        """Kill all processes. A daemon restarted outside the sandbox is first stopped through the script."""
+        """Kill all processes. If the service was restarted outside the cluster, first run the script's `stop`."""
         if self._sandbox is not None and self._daemons.escaped_daemon:
             self._daemons.escaped_daemon = ""
             with contextlib.suppress(FacilityError):  # the next start calls `stop`, too

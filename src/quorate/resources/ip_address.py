@@ -1,13 +1,14 @@
 """The resource type IP Address: a virtual IP that moves with its group (behaviours 04 §9.3).
 
-`online` first puts the address under the address guard, an nftables filter that blocks it whenever the node has no
-lease. Then it probes for a duplicate, adds the address to the interface and announces it.
+`online` first adds the address to an nftables filter that blocks it whenever the node has no lease. Then it probes for
+a duplicate address (ARP/NDP), adds the address to the interface and announces it.
 
-`prepare` starts an early probe while the cluster still waits for evidence that the previous owner has stopped. If
-nothing responded and the result is recent, `online` reuses it, which shortens the failover. If a machine responded, it
-may have been the previous owner, so `online` probes again.
+To shorten a failover, `prepare` sends the probe early, while the previous owner may still be stopping. `online` reuses
+a recent result if no machine responded. Otherwise it probes again, because the response may have been the previous
+owner's.
 
-A routed address is on the loopback interface, and is neither probed nor announced (decision 0256).
+In routed mode (as with BGP), the address is added to the loopback interface without probe or announcement (decision
+0256).
 """
 
 from __future__ import annotations
@@ -120,7 +121,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of an IP Address, as typed values."""
+    """The type-specific properties of an IP Address resource, as typed values."""
 
     address: str
     mode: str
@@ -133,7 +134,7 @@ class Settings(msgspec.Struct, frozen=True):
 
     @property
     def probe_enabled(self) -> bool:
-        """Return True if duplicate address detection is on. Never if routed: some clouds answer every probe."""
+        """Return True if duplicate address detection is on. It is off in routed mode: clouds may answer any probe."""
         return self.mode == "arp" and self.probe_timeout_ms > 0
 
     def prefix_bits(self) -> int:

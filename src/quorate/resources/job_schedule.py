@@ -1,7 +1,7 @@
 """Compute the next run of a Scheduled Job. Schedule syntax and time zone handling follow Debian's cron.
 
-The run history, not the clock, determines what has run. So a scheduled time runs once even if the clock shows it twice:
-at the end of DST, after the clock is set back, or on a node in another time zone (decision 0216).
+The job's run history prevents duplicate runs when the same time occurs twice: at the end of DST, after the clock is set
+back, or after a failover to a node in another time zone (decision 0216).
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _SYNTAX_HINT: Final = "Give minute, hour, day of the month, month and day of the
 
 
 class NextRun(LocalValue):
-    """The next run of a job: its scheduled time, earliest start and cause. Times are wall-clock seconds."""
+    """A job's next run: when it is due, when it may start, and why it runs. Times are Unix timestamps."""
 
     due_s: float
     begin_s: float
@@ -72,7 +72,7 @@ def read_time_zone(name: str) -> tzinfo:
 
 
 def history_cutoff_s(history: JobRuns) -> float:
-    """Return the Unix time at which a job's run history begins. Earlier runs may have run, so they are skipped."""
+    """Return the Unix time at which a job's run history begins. Runs due before then are never started."""
     return max(history.since_s, min(run.due_s for run in history.runs) if len(history.runs) >= MAX_STORED_RUNS else 0.0)
 
 
@@ -93,7 +93,7 @@ def next_run(
     cutoff_s, has_fixed_hours = history_cutoff_s(history), not schedule.split()[-4].startswith("*")
 
     def run_at(due_s: float) -> NextRun | None:
-        """Return the run for a scheduled time, or None if it must not start."""
+        """Return the run that is due at `due_s`, or None if it has already started or is too old."""
         local = f"{datetime.fromtimestamp(due_s, zone):%Y-%m-%d %H:%M:%S}" if has_fixed_hours else ""
         has_begun = any(run.due_s == due_s or (local and run.local_time == local) for run in history.runs)
         if has_begun or due_s <= cutoff_s or now_s - due_s > max(max_late_s, LATE_RUN_THRESHOLD_S):

@@ -1,13 +1,12 @@
-"""The resource type Network Name: a DNS record with the address of the group (behaviours 04 §9.3).
+"""The resource type Network Name: a DNS record that points to the group's IP address (behaviours 04 §9.3).
 
 `online` returns immediately, and `nsupdate` updates the record in the background (RFC 2136, signed with TSIG). A failed
-update is reported as an embedded failure and retried. It never stops the resource, because clients can use the old
-record or the address.
+update is reported and retried. The resource stays online, because clients can still use the old record or the address.
 
 Property changes take effect within a few seconds, without a restart.
 
-`offline` leaves the record in place, because the next owner has the same address or updates the record. Only `deleted`
-removes it.
+`offline` keeps the record, because the group's next owner reuses or updates it. The record is removed only when the
+resource is deleted.
 """
 
 from __future__ import annotations
@@ -137,7 +136,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of a Network Name, as typed values."""
+    """The type-specific properties of a Network Name resource, as typed values."""
 
     name: str
     address: str
@@ -190,10 +189,9 @@ class NetworkName(ResourceType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True while the resource is online. A failed DNS update is only reported, and restarts nothing.
+        """Return True while the resource is online, even if DNS updates fail.
 
-        Also start a DNS update if the properties have changed, or if this node now has another of the configured
-        addresses.
+        Also start a DNS update if the record's properties, or the address that it should point to, have changed.
         """
         if self._updates is not None and (wanted := self._desired_settings()) != self._published:
             await self._publish(wanted)

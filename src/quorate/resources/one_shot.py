@@ -1,4 +1,4 @@
-"""Run a one-shot program that belongs to no service, such as a command that reconfigures the node."""
+"""Run a short-lived helper program for a resource, such as a command that reconfigures the node."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The resource type Probe Port: a TCP port that tells a load balancer which node has the service (decision 0256).
 
-A dedicated process listens, because the kernel accepts connections even for a stalled process. Only its exit closes the
-port. For the same reason, the resource cannot be suspended.
+The kernel accepts connections even for a stalled or frozen process. So the port is served by a separate process, which
+is killed rather than frozen when the resource must stop.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The server of a Probe Port. It accepts TCP connections, and responds to everything with HTTP status 200.
+"""The server that answers a load balancer's health probes for a Probe Port resource, always with HTTP 200.
 
-Its argument is the port. Once it is listening, it daemonizes, and the parent exits with 0. It runs as a script and
-imports only a few standard modules, so that it starts quickly and needs little memory.
+This script takes the port as its argument, and daemonizes once it is listening. It imports only a few standard modules,
+so that it starts quickly and needs little memory.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def listen(port: int) -> socket.socket:
 
 
 def serve(listener: socket.socket) -> None:
-    """Respond to health probes forever. Clients must close first, because a server-side close can send an RST."""
+    """Answer health probes forever. Let each client close first, because closing early could send a TCP RST."""
     selector, has_responded = selectors.DefaultSelector(), dict[socket.socket, bool]()
 
     def close(connection: socket.socket) -> None:

@@ -1,4 +1,4 @@
-"""Preflight checks that a node has a program and its user, before the resource is created."""
+"""Preflight checks that a resource's executable and the user account that runs it exist on this node."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""The base class of resource types that run a service in a sandbox, and call a program to start, stop and check it.
+"""The base class of resource types that start, stop and check a service through a script or agent.
 
-All calls run in the same sandbox. So `start` can leave a daemon running, later calls find it, and nothing can outlive
-the resource.
+Every call of the script runs in the same *sandbox*, a set of processes that are killed together. So `start` can leave a
+daemon running, later calls can find the daemon, and no process outlives the resource.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class SandboxedService(ResourceType):
 # the service as running, but lease expiry would not stop it. An empty sandbox alone proves nothing, because some
 # services leave only a helper that exits later.
 class DaemonTracker:
-    """Records the daemons in a resource's sandbox, to recognize one that is restarted outside of it."""
+    """Detects that a resource's daemon was restarted outside its sandbox, where the cluster cannot kill it."""
 
     def __init__(self) -> None:
         self.escaped_daemon = ""
@@ -111,7 +111,7 @@ def _kind(process: Process) -> tuple[int, str] | None:
 def _command(process: Process) -> tuple[str, ...]:
     """Return the command line of a process that runs a generic program, such as sh or python.
 
-    Return () for others: a daemon is still the same one with different arguments, as after `haproxy -sf`.
+    Return () for any other program, whose arguments can change on a restart, as with `haproxy -sf`.
     """
     with contextlib.suppress(OSError):
         if INTERPRETER_PATTERN.fullmatch(name := process.executable()) or name in {

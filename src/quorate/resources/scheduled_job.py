@@ -1,10 +1,9 @@
 """The resource type Scheduled Job: a program that runs on a cron schedule, on the owner of the group.
 
-Each run is recorded in the cluster database before its program starts, and only the group's owner can write that
-record. So a run that one node has started is never started by another, unless the administrator has chosen to repeat it
-after a failure.
+Each run is recorded in the cluster database before the program starts, and only the group's owner can write the record.
+So no run starts twice, unless the administrator has chosen to repeat runs after a failure.
 
-The resource is online while it waits for the next run. A failed run is reported as an embedded failure until the next
+The resource stays online between runs. After a failed run, the resource reports a partial (*embedded*) failure until a
 run succeeds.
 """
 
@@ -108,7 +107,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of a Scheduled Job, as typed values."""
+    """The type-specific properties of a Scheduled Job, as typed values."""
 
     schedule: str
     command_line: str
@@ -147,7 +146,7 @@ class ScheduledJob(ResourceType):
 
     @override
     async def offline(self) -> None:
-        """Let the current run finish, within `finish_timeout_ms`. Start no further runs."""
+        """Start no further runs, and give the current run up to `finish_timeout_ms` to finish."""
         self._stopping = True
         settings, program = self.read_settings(Settings), self._program
         if program is not None and self._scheduler is not None:
@@ -227,7 +226,7 @@ class ScheduledJob(ResourceType):
         return history
 
     async def _load_history(self, settings: Settings) -> JobRuns:
-        """Return the run history. A new schedule applies from now on, so its past times are not caught up."""
+        """Load the run history. If the schedule has changed, make the new one apply only from now on."""
         key = job_runs_key(self.context.resource_id)
         while True:
             try:

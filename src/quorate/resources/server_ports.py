@@ -1,6 +1,6 @@
-"""Check that a server can bind all its addresses, and that its own processes listen on them (decision 0299).
+"""Check that a server's ports are free before its start, and that the server itself listens on them.
 
-A successful connection proves nothing, because another program may have accepted it.
+A test connection would prove nothing, because another program might accept it (decision 0299).
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ _SHARES: Final = "shares port"
 
 
 class PortChecker:
-    """Checks that a server's ports are free before it starts, and that its processes listen on them afterwards.
+    """Checks that a server's ports are free before its start, and that the server then listens on them.
 
-    The server must listen on each address of `hosts` that the node has, or could bind at the start, except the
-    `optional` ones. With `dual_stack`, it accepts IPv4 clients on its IPv6 wildcard socket. With `one_per_name`, it
-    binds only one IPv4 address per host name.
+    The server must listen on every address in `hosts`, except `optional` hosts and addresses that this node cannot
+    bind. `dual_stack` means that the server's IPv6 wildcard socket also accepts IPv4. `one_per_name` means that the
+    server binds only one IPv4 address per host name.
     """
 
     def __init__(
@@ -60,12 +60,12 @@ class PortChecker:
             raise CannotComeOnlineHere(f"{taken}; stop and disable that program, or set another port{advice}")
 
     async def listen_error(self, sandbox: Sandbox) -> str:
-        """Describe an address that the sandboxed server does not listen on exclusively, or return "" if none."""
+        """Return an error message if the server is not listening or shares a port with another program, else ""."""
         # The kernel's list can miss a socket while other programs open theirs, so a fault must be seen twice.
         return await in_thread(lambda: self._fault(sandbox) and self._fault(sandbox))
 
     async def wait_until_listening(self, sandbox: Sandbox) -> None:
-        """Wait until a starting server listens. Raise ResourceFailed if it exits, or shares a port."""
+        """Wait until the server listens. Raise ResourceFailed if it exits or another program listens on its port."""
         pause_s = MIN_POLL_INTERVAL_S
         while listen_error := await self.listen_error(sandbox):
             if not sandbox.running:
@@ -124,7 +124,7 @@ class PortChecker:
 
 
 def _is_local(address: str) -> bool:
-    """Return True if this node has the address. With `ip_nonlocal_bind`, a bind alone succeeds for every address."""
+    """Return True if this node has the address. A test bind is not enough, because of `ip_nonlocal_bind`."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
         with socket.socket(family, socket.SOCK_DGRAM) as sock:

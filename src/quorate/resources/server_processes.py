@@ -1,6 +1,6 @@
-"""Find the processes that use a resource's data, regardless of who started them (decision 0298).
+"""Find a resource's database server, container or VM, even if started outside the cluster (decision 0298).
 
-The Quorate daemon imports this module too. All functions block.
+Both the resource types and the Quorate daemon use this module. All functions do blocking I/O.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _REDIS: Final = re.compile(r"(redis|valkey)-(server|check-rdb)")
 
 
 class ServerKey(Value, frozen=True):
-    """Identifies a resource's server process. `place` is its data directory, libvirt domain or container name."""
+    """Search criteria for a server process. `place` is its data directory, libvirt domain or container name."""
 
     type: str
     place: str
@@ -43,7 +43,7 @@ class ServerKey(Value, frozen=True):
 
     @property
     def users(self) -> tuple[str, ...]:
-        """The users who can run this server. PostgreSQL refuses to run as root."""
+        """The users that the server may run as: the configured user, and for Redis also root."""
         return (self.user, "root") if self.type == "redis" else (self.user,)
 
     @staticmethod
@@ -79,7 +79,7 @@ class RunningServer(LocalValue, kw_only=True):
 
 
 def container_name(resource_id: str) -> str:
-    """Return the name of a resource's container. Podman rejects the @ in the id of a clone instance."""
+    """Return the Podman container name for a resource. An @ in the id is replaced, because Podman rejects it."""
     return f"quorate-{resource_id.replace('@', '-')}"
 
 
@@ -139,7 +139,7 @@ def _redis(key: ServerKey, candidates: Sequence[Process]) -> RunningServer | Non
 
 
 def _container(key: ServerKey, candidates: Sequence[Process]) -> RunningServer | None:
-    """Find the container's init process, as the child of root's `conmon`. The others exit with it."""
+    """Find a container's init process, which is the child of a `conmon` process that root runs."""
     monitors = dict[int, str]()
     for process in (one for one in candidates if one.name == "conmon"):
         with contextlib.suppress(OSError, ValueError):
@@ -173,7 +173,7 @@ def qemu_process(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> Process | 
 
 
 def find_vm(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> RunningServer | None:
-    """Return the running VM of a libvirt domain, or None. Ignore the paused target of a cluster live migration."""
+    """Return a libvirt domain's running VM, or None. Ignore a VM that is still paused after a live migration."""
     if (process := qemu_process(domain, directory)) is None or process.is_dying:
         return None
     status = _read_head(directory, f"{domain}.xml", 1 << 22).decode(errors="replace")

@@ -1,11 +1,9 @@
-"""Finds a process that a PID file names and that the cluster did not start.
+"""Uses a PID file to find a resource's program that was started outside the cluster.
 
-A pidfd is opened before the process's command line is read. So neither the check nor a signal can hit a later process
-that reuses the PID.
+A PID file can be stale. So a process is stopped only if its whole command line is the expected one. If the process runs
+the same program with other arguments, the resource does not start, and the administrator must decide.
 
-A PID file can be stale, and its PID can belong to another program. So a process is stopped only if its whole command
-line is the expected one. If it runs the same program with other arguments, only the administrator can decide what to
-do: the process is not stopped, and no second one is started.
+A pidfd is opened before the command line is read, so a signal cannot hit a later process that reuses the PID.
 """
 
 from __future__ import annotations
@@ -33,11 +31,11 @@ def find_unmanaged_process(
 ) -> OutsideProcess | None:
     """Return the process that a PID file names, if its command line is `arguments`.
 
-    Return None if it definitely runs another program. Raise CannotComeOnlineHere if it may be the same program, started
-    differently.
+    Return None if the process is gone or runs another program. Raise CannotComeOnlineHere if the process may be the
+    same program, started differently.
 
-    `content` is the content of the PID file. An unprivileged user can write any PID there, so only a process of `user`
-    is returned. If `user` is root, a process of any user qualifies, because a root program can switch users.
+    The file's `content` is untrusted, so the process must belong to `user`. If `user` is root, any owner is accepted,
+    because a root program can switch users.
     """
     try:
         pid = int(content.split()[0])
@@ -80,10 +78,10 @@ def _command_line(pid: int) -> list[str]:
 
 
 def _has_command_line(pid: int, argv: list[str], arguments: Sequence[str]) -> bool:
-    """Return True if the process has exactly this command line.
+    """Return True if the process's command line `argv` matches the expected `arguments`.
 
-    A script's name can follow its interpreter and one interpreter option. An editor that has opened the script has such
-    a command line too, but does not run it.
+    For a script, `argv` may start with an interpreter and one option. An editor that has the script open does not
+    match.
     """
     program, *rest = arguments
     program_path = shutil.which(program) or program
@@ -103,9 +101,9 @@ def _was_started_as(pid: int, name: str) -> bool:
 
 
 def _names_same_files(pid: int, arguments: Sequence[str], working_directory: str) -> bool:
-    """Return True if the arguments name the same files for the process and for the resource.
+    """Return True if relative paths in `arguments` mean the same files for the process and the resource.
 
-    A relative path, such as `worker.py`, depends on the working directory.
+    The process may have a different working directory.
     """
     directory = f"/proc/{pid}/cwd"
     if _is_same_file(directory, working_directory):
@@ -114,11 +112,10 @@ def _names_same_files(pid: int, arguments: Sequence[str], working_directory: str
 
 
 def _may_be_same_program(pid: int, argv: list[str], program: str) -> bool:
-    """Return True if the process may be the same program with other arguments or a changed title.
+    """Return True if the process may be running `program` with other arguments or a changed title.
 
-    Quorate's processes and those in containers are excluded. A program that a resource host started has a separate PID
-    namespace, and writes its small PID from there into the PID file. Outside that namespace, such PIDs often belong to
-    Quorate or to containers.
+    Quorate's own processes and those in containers never match. A resource's program writes a PID from its private PID
+    namespace, and on the host that low number often belongs to such a process.
     """
     if any(QUORATE_MODULE_PREFIX in word for word in argv) or not _in_host_namespace(pid):
         return False

@@ -1,7 +1,7 @@
 """The resource types `systemd:NAME`, which run the systemd unit NAME (behaviours 04 §9.3, Generic Service).
 
-The unit keeps all its own settings: user, environment, limits and timeouts. Only the cluster starts it, and only the
-resource's restart policy restarts it (decision 0162). The resource is online when systemd's start job has finished.
+The unit keeps its own user, environment, limits and timeouts. But only the cluster starts and restarts the unit
+(decision 0162). The resource is online when systemd's start job has finished.
 """
 
 from __future__ import annotations
@@ -50,12 +50,12 @@ class SystemdUnit(ResourceType):
 
     @override
     async def probe(self) -> str:
-        """Return the unit's name if it is already running, although the cluster has not started it. Else return ""."""
+        """Return the unit's name if the unit was started outside the cluster and is running, or else ""."""
         return f"systemd unit {self.unit}" if await self.context.units.running(self.unit) else ""
 
     @override
     async def adopt(self) -> None:
-        """Adopt the running unit without restarting it."""
+        """Put the already running unit under cluster control, without a restart."""
         await self._start()
 
     @override
@@ -88,7 +88,7 @@ class SystemdUnit(ResourceType):
 
     @override
     async def terminate(self) -> None:
-        """Kill all processes of the unit. If the unit needs its ExecStop commands to clean up, stop it instead."""
+        """Kill all processes of the unit, or stop the unit normally if its ExecStop commands must clean up."""
         await wait_with_progress(self.context, f"waiting for {self.unit} to stop", self.context.units.kill(self.unit))
 
     @override

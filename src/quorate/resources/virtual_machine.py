@@ -1,12 +1,11 @@
 """The resource type Virtual Machine, which runs a VM with libvirt and QEMU.
 
-libvirt is a daemon, so its VMs are outside any sandbox. A VM is therefore created paused. It is resumed only once the
-sentinel knows its process, and can kill it when the lease expires.
+A VM must be killed when the node's lease expires. So the VM is created paused, and is resumed only after its process is
+registered with the sentinel, the supervisor process that enforces the lease.
 
-**Live migration.** If the group moves, `offline` migrates the running VM to the next node, where it stays paused until
-`online` resumes it. So it never runs on two nodes. The migrated VM is marked with the fencing token, which increases
-with each change of owner. If the group was on another node in the meantime, the VM's memory is older than its disks. It
-is then killed and booted afresh.
+For a live migration, `offline` sends the VM to the next node, where the VM stays paused until `online`. So a VM never
+runs on two nodes. The migrated VM carries the group's fencing token. If the token shows that the group had another
+owner in between, the VM's memory is older than its disks, so the VM is killed and booted afresh.
 """
 
 from __future__ import annotations
@@ -93,7 +92,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of a Virtual Machine, as typed values."""
+    """The type-specific properties of a Virtual Machine, as typed values."""
 
     domain: str
     definition: str
@@ -125,7 +124,7 @@ class VirtualMachine(ResourceType):
 
     @override
     async def probe(self) -> str:
-        """Describe the VM if it already runs here, or was paused outside the cluster. Otherwise return "".
+        """Return a description of the VM if it is already running or paused on this node, or else "".
 
         A paused VM that the cluster has live-migrated here is not reported, because `online` resumes it.
         """
@@ -185,7 +184,7 @@ class VirtualMachine(ResourceType):
             ) from problem
 
     async def _register_process(self, domain: str) -> None:
-        """Register the VM's process with the sentinel, tying it to the lease. Raise ResourceFailed or HoldRefused."""
+        """Arrange for the VM's process to be killed if the lease expires. Raise ResourceFailed or HoldRefused."""
         if (process := await in_thread(qemu_process, domain)) is None:
             raise ResourceFailed(f"the process of the virtual machine {domain} is unknown")
         self._stopping = False
@@ -204,7 +203,7 @@ class VirtualMachine(ResourceType):
         await self.terminate()
 
     async def _migrate(self, settings: Settings) -> bool:
-        """Live-migrate the running VM. Return False if that is impossible, and the VM is still running here."""
+        """Live-migrate the VM. Return False if migration is not configured or fails, so the VM stays here."""
         node, domain = self.context.moves_to, settings.domain
         if not node or not settings.migrate_to:
             return False

@@ -1,5 +1,5 @@
-"""The only wrappers for clocks, tasks, threads, subprocesses and HTTP clients (docs/decisions/0220).
+"""Low-level helpers for clocks, tasks, threads, subprocesses, HTTP and netlink (docs/decisions/0220).
 
-It also has the netlink encoding, which adapters and resource types both need. This package imports nothing else from
-Quorate, and this file imports nothing, because the sentinel loads the clock.
+This package imports nothing else from Quorate. This file imports nothing at all, to keep the sentinel (the node's
+supervisor process) small.
 """

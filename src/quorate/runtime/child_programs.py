@@ -34,7 +34,7 @@ _ERRORS: Final = {"apart": subprocess.PIPE, "in output": subprocess.STDOUT, "dro
 
 @dataclass(frozen=True)
 class ProgramResult:
-    """The result of a subprocess. `status` is as in `Popen.returncode`, or None after a timeout or excess output."""
+    """The result of a subprocess. `status` is `Popen.returncode`, or None if a time or output limit was hit."""
 
     status: int | None
     output: bytes
@@ -45,7 +45,7 @@ class ProgramResult:
 
 @dataclass(frozen=True)
 class ChildProgram:
-    """A command to run in a new session. Its process group is killed afterwards, and on cancellation."""
+    """A command to run in a new session. Its process group is killed when the run ends or is cancelled."""
 
     argv: Sequence[str]
     _: KW_ONLY
@@ -110,14 +110,14 @@ class ChildProgram:
 
 
 def _check_executable(name: str, environment: Mapping[str, str]) -> None:
-    """Raise OSError if a program cannot be executed. Behind a wrapper, that would be just an exit status."""
+    """Raise OSError if a program is not executable. Under a wrapper such as `nice`, Popen would not raise."""
     if shutil.which(name, path=environment.get("PATH", os.defpath)) is None:
         number = errno.EACCES if "/" in name and os.access(name, os.F_OK) else errno.ENOENT
         raise OSError(number, os.strerror(number), name)
 
 
 class _Run:
-    """A started subprocess. `run_steps` and `kill_steps` never block: they yield timeouts for polling `events`."""
+    """A running subprocess. Its `*_steps` generators yield how long the caller should wait on `events`."""
 
     def __init__(self, program: ChildProgram, owned: contextlib.ExitStack) -> None:
         self._program, self._limit = program, ""
@@ -217,8 +217,8 @@ async def start_child_program(
 ) -> Process:
     """Start a long-running subprocess that is killed if this process exits. Raises OSError.
 
-    Stop it with `stop_child_program`. It writes to `output`, or inherits stdout and stderr. With `line_bytes`, it has
-    no terminal and is connected through pipes, for lines of at most this length.
+    Stop the child with `stop_child_program`. By default, it writes to `output`, or inherits stdout and stderr. A
+    nonzero `line_bytes` connects pipes instead, and is the maximum line length.
     """
     import asyncio
 

@@ -14,17 +14,17 @@ def boot_time_s() -> float:
 
 
 def set_frozen_time_source(total_s: Callable[[], float]) -> None:
-    """Register the callback that returns how long this process has been frozen, for `running_time_s`."""
+    """Register a callback that returns the total seconds for which this process has been frozen."""
     _frozen_time_source[:] = [total_s]
 
 
 def total_frozen_s() -> float:
-    """Return how long this process has been frozen in total. Only resource hosts are, while the lease is lost."""
+    """Return the total seconds for which this process was frozen because the node had lost its lease."""
     return _frozen_time_source[0]() if _frozen_time_source else 0.0
 
 
 def running_time_s(clock: Callable[[], float] = boot_time_s) -> float:
-    """Return a clock's time minus the time that this process was frozen. Never use it for lease deadlines."""
+    """Return `clock()` minus the seconds for which this process was frozen. Never use this for lease deadlines."""
     while True:
         before_s, now_s = total_frozen_s(), clock()
         if total_frozen_s() == before_s:

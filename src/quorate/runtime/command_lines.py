@@ -1,8 +1,8 @@
 """Command lines that start Quorate's processes.
 
 `python -m` puts the working directory first in `sys.path`, so a user who can write there could make root import a rogue
-module. `-P` prevents that, and `-I` also ignores PYTHONPATH. The Debian package runs every command with `-I`, and their
-child processes use it too.
+module. The options `-P` and `-I` prevent that. A child gets `-I` if its parent has it, as in the Debian package, and
+otherwise `-P`.
 """
 
 from __future__ import annotations
@@ -22,5 +22,5 @@ def python_module_argv(name: str, *arguments: str) -> tuple[str, ...]:
 
 
 def start_command_hint(unit: str = "quorate", without_systemd: str = "quorate node run") -> str:
-    """Return the command that a user runs to start a unit: systemctl if packaged, or else `without_systemd`."""
+    """Return the start command to suggest: systemctl in a package installation, or else `without_systemd`."""
     return f"systemctl enable --now {unit}" if sys.flags.isolated else without_systemd

@@ -1,7 +1,7 @@
 """Run disk I/O in a separate thread, so that a hung disk does not block the process.
 
-Each disk runs one operation at a time. While it hangs, further ones fail immediately, so threads do not pile up. It is
-a daemon thread, so a hung disk does not delay the exit of the process.
+Each disk runs one operation at a time, so threads do not pile up while the disk hangs. The threads are daemon threads,
+so a hung disk does not delay process exit.
 """
 
 from __future__ import annotations
@@ -20,10 +20,9 @@ class DiskNotResponding(Exception):
 
 
 class DiskExecutor:
-    """Runs I/O for one disk in a separate thread, with a timeout. `name` identifies the disk in error messages.
+    """Runs I/O for one disk in a separate thread, with a timeout. Error messages call the disk `name`.
 
-    With `is_shared`, an operation waits for the previous one. Otherwise it fails at once if the previous one still
-    runs.
+    While an operation is running, a second one fails immediately, or waits for its turn if `is_shared` is set.
     """
 
     def __init__(self, name: str, timeout_s: float, *, is_shared: bool = False) -> None:
@@ -33,7 +32,7 @@ class DiskExecutor:
         self._busy: asyncio.Future[Any] | None = None
 
     async def run(self, work: Callable[[], T]) -> T:
-        """Run `work` in the thread and return its result. Raises its exceptions, or DiskNotResponding."""
+        """Run `work` in the thread and return the result. Raises DiskNotResponding, or whatever `work` raises."""
         while self._busy is not None and not self._busy.done():
             if not self._wait_s or not (await asyncio.wait({self._busy}, timeout=self._wait_s))[0]:
                 raise DiskNotResponding(f"{self._name} does not respond")

@@ -69,7 +69,7 @@ class HttpClient:
 
     @contextlib.asynccontextmanager
     async def stream(self, request: HttpRequest) -> AsyncIterator[httpx2.Response]:
-        """Stream a response. The caller must limit how much of `aiter_raw` it keeps. Raises NoResponse."""
+        """Stream a response. No size limit applies, so the caller must enforce one. Raises NoResponse."""
         connected = list[Any]()
 
         async def close_after_failed_handshake(event: str, details: Mapping[str, Any]) -> None:
@@ -84,7 +84,7 @@ class HttpClient:
 
 
 class BlockingHttpClient:
-    """A client for code outside an event loop that may need a proxy. Call `close` after use."""
+    """A synchronous HTTP client that supports proxies. Call `close` after use."""
 
     def __init__(self, tls: ssl.SSLContext | bool, *, proxy: str | None = None) -> None:
         tls = patch_socket_leak(httpx2.create_ssl_context(tls, trust_env=False))

@@ -9,7 +9,7 @@ SocketOptions = tuple[tuple[int, int, int], ...]
 
 
 class NoResponse(Exception):
-    """Raised if a request got no usable response. If it `was_sent`, the server may have executed it."""
+    """Raised if a request got no usable response. If `was_sent`, the server may have executed the request."""
 
     def __init__(self, why: str, *, was_sent: bool = True, timed_out: bool = False) -> None:
         super().__init__(why)
@@ -41,7 +41,7 @@ class HttpRequest:
 
 @dataclass(frozen=True)
 class HttpResponse:
-    """An HTTP response. `certificate` is the server's, in DER; only `HttpClient` sets it."""
+    """An HTTP response. `certificate` is the server's TLS certificate (DER), and is set only by `HttpClient`."""
 
     status: int
     content: bytes

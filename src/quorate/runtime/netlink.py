@@ -1,8 +1,8 @@
-"""Encode and decode netlink messages (netlink(7)).
+"""Encode and decode the parts of netlink messages that all families share (netlink(7)).
 
-A message is a 16-byte header and a body. An attribute is length, type and value, padded to four bytes. Only the parts
-common to all families are here; `adapters.kernel.packet_filter_rules` and `adapters.kernel.interfaces` add theirs.
-Standard library only: the sentinel loads this module.
+A message is a 16-byte header and a body. An attribute is length, type and value, padded to four bytes.
+`adapters.kernel` has the family-specific parts. The node's supervisor process (the sentinel) loads this module, so use
+only the standard library.
 """
 
 from __future__ import annotations

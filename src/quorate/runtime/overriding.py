@@ -1,6 +1,6 @@
 """A no-op `override` decorator.
 
-`typing.override` needs Python 3.12, and a resource host should not have to load `typing_extensions`.
+`typing.override` needs Python 3.12, and importing `typing_extensions` would make Quorate's processes larger.
 """
 
 from __future__ import annotations

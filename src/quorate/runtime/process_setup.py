@@ -1,13 +1,12 @@
 """Set the environment, user, priority and cgroup of child processes (decision 0277).
 
-A child inherits only the variables listed here. The daemon and etcd have priority over resources, and programs that the
-daemon starts drop that priority.
+A child inherits only the environment variables listed here. The Quorate daemon and etcd run at a higher priority than
+resources. The daemon's children drop to normal priority, unless a failover may be waiting for them.
 
-A nice value only sets a CPU share, so even a busy daemon leaves CPU time for resources. Linux compares nice values only
-within one cgroup, such as a systemd unit. Outside cgroups, it first divides CPU time between sessions (autogroup). Each
-process of a node has its own session, so the session gets the same nice value.
+Priority is set with nice values, so even a busy daemon leaves CPU time for resources. Outside cgroups, Linux divides
+CPU time between sessions first (autogroup). So each process's session gets the same nice value.
 
-Standard library only: the sentinel loads this module.
+The node's supervisor process (the sentinel) loads this module, so use only the standard library.
 """
 
 from __future__ import annotations
@@ -90,10 +89,10 @@ def full_environment() -> dict[str, str]:
 
 
 def launch_prefix(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tuple[str, ...]:
-    """Return an argv prefix of exec wrappers that set a command's cgroup, priority and user.
+    """Return the wrapper commands to prepend to an argv, to set the program's cgroup, priority and user.
 
-    Python code between fork and exec can deadlock in a threaded process. And a move by the parent comes too late for
-    the program's first children.
+    Wrappers are used because `preexec_fn` can deadlock in a threaded process. If the parent changed the cgroup after
+    the start, the program's first children could escape the change.
     """
     prefix: tuple[str, ...] = ()
     nice = 0 if is_urgent else max(0, -os.getpriority(os.PRIO_PROCESS, 0))
@@ -117,7 +116,7 @@ def reset_priority() -> None:
 
 
 def lower_priority(nice: int) -> None:
-    """Give this process and its session a positive nice value, and make it the first victim of the OOM killer."""
+    """Give this process and its session the nice value `nice`, and make the OOM killer pick this process first."""
     _set_priority(nice, 1000)
 
 

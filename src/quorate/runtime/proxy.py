@@ -1,6 +1,6 @@
 """The HTTP proxy for requests that leave the cluster: `proxy` and `no_proxy` in node.toml (decision 0277).
 
-The sentinel passes both on in Quorate-specific variables, which no library reads by accident.
+The daemon receives both settings in QUORATE_PROXY_* environment variables, which no library reads by accident.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class Proxy:
         return {PROXY_URL_VARIABLE: self.url, NO_PROXY_VARIABLE: self.bypass} if self.url else {}
 
     def standard_variables(self) -> dict[str, str]:
-        """Return the standard proxy variables in lower and upper case, because programs differ."""
+        """Return `http_proxy` and related variables, in both lower and upper case, as programs expect either."""
         lower = {"http_proxy": self.url, "https_proxy": self.url, "no_proxy": ",".join(self._direct())}
         return lower | {name.upper(): value for name, value in lower.items()} if self.url else {}
 

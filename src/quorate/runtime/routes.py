@@ -11,7 +11,7 @@ from quorate.runtime.overriding import override
 
 
 class Route(routing.Route):
-    """Splits the path before decoding it. Starlette would treat `%2F` as a separator."""
+    """A route that splits the URL path before percent-decoding, so that `%2F` is not taken for a separator."""
 
     @override
     def matches(self, scope: Scope) -> tuple[routing.Match, Scope]:

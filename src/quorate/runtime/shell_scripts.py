@@ -1,6 +1,6 @@
-"""Load and run shell scripts. They are kept in files so that shellcheck can check them (decision 0309).
+"""Load shell scripts, which are kept in separate files for shellcheck (decision 0309).
 
-Standard library only: the sentinel loads this module.
+The node's supervisor process (the sentinel) loads this module, so use only the standard library.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ ShellScript = NewType("ShellScript", str)
 
 
 def read_script(module_file: str, name: str, /, **constants: str | int) -> ShellScript:
-    """Return the script `shell/NAME.sh` beside a module, without its comment lines. Call this when the module loads.
+    """Return the script `shell/NAME.sh` next to `module_file`, without comments. Call this at import time.
 
-    Each `@CONSTANT@` is replaced without quoting. So pass everything that comes from outside to `shell_command`.
+    Each `@CONSTANT@` is substituted without quoting, so pass untrusted values as arguments of `shell_command` instead.
     """
     lines = (Path(module_file).parent / "shell" / f"{name}.sh").read_text(encoding="utf-8").splitlines()
     code = "\n".join(line for line in lines if not line.lstrip().startswith("#")).strip()
@@ -23,5 +23,5 @@ def read_script(module_file: str, name: str, /, **constants: str | int) -> Shell
 
 
 def shell_command(script: ShellScript, *arguments: str) -> tuple[str, ...]:
-    """Return the argv that runs a script with `sh -c`, so that the target user needs no access to its file."""
+    """Return the argv that runs a script with `sh -c`, which works for users who cannot read the script file."""
     return ("/bin/sh", "-c", script, "sh", *arguments)

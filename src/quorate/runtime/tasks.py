@@ -1,7 +1,7 @@
 """Start asyncio tasks so that no error goes unnoticed, and no minor error crashes the process.
 
-Essential tasks belong to an `asyncio.TaskGroup`, and their errors terminate the process. All others are supervised:
-their errors are logged and recorded, and they are restarted.
+Essential tasks belong to an `asyncio.TaskGroup`, where an error terminates the process. Other background tasks run
+under a `Supervisor`, which logs the error and restarts the task.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ _running: Final = set[asyncio.Task[Any]]()
 def start_task(
     work: Coroutine[Any, Any, T], name: str, *, raises: type[Exception] | tuple[type[Exception], ...] = ()
 ) -> asyncio.Task[T]:
-    """Run `work` once. The caller owns the task, and cancels it when it is not needed any more.
+    """Run `work` in a new task, without restarts. The caller must cancel the task when it is no longer needed.
 
-    `raises` are the errors that the caller handles when it awaits the task. Every other error is logged.
+    Exceptions are logged, except for the types in `raises`, which the caller handles when awaiting the task.
     """
 
     def ended(task: asyncio.Task[T]) -> None:
@@ -51,7 +51,7 @@ def start_supervised(name: str, work: Callable[[], Awaitable[object]]) -> asynci
 
 
 async def first_completed(*coroutines: Coroutine[Any, Any, T]) -> T:
-    """Run coroutines concurrently, and return or raise like the first to finish. Cancel and await the rest."""
+    """Run coroutines concurrently, and return the first result or raise the first error. Cancel the rest."""
     tasks = [start_task(work, "one of several", raises=Exception) for work in coroutines]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -96,6 +96,6 @@ class Supervisor:
             self._failed[name] = self._now_s(), type(cause).__name__
 
     def failures(self) -> dict[str, str]:
-        """Return the exception type of each recently failed task. Messages are omitted: they may contain secrets."""
+        """Map each recently failed task to its exception's type. The message is omitted, as it may hold secrets."""
         since_s = self._now_s() - FAILURE_TTL_S
         return {name: error for name, (at_s, error) in sorted(self._failed.items()) if at_s > since_s}

@@ -1,10 +1,10 @@
-"""Run blocking calls in threads, so that low-priority work never delays important work.
+"""Run blocking calls in threads, with limits that keep low-priority work from delaying a failover.
 
-A task can have a `ThreadLimiter`, which limits how many threads it and its child tasks use. A task without one gets a
-thread immediately, which suits a failover and single-purpose processes.
+A `ThreadLimiter` caps the number of threads that a task and its child tasks use. A task without a limiter, such as one
+that performs a failover, gets a thread immediately.
 
-Threads cannot be cancelled. So blocking code polls `raise_if_cancelled`, and keeps its slot until it returns. Long
-computations for a caller belong in a worker process (`ports.worker`).
+Threads cannot be cancelled, so blocking code should poll `raise_if_cancelled`. A thread counts against the limit until
+it returns. Long computations belong in a worker process (`ports.worker`).
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class ThreadLimiter:
         self._parent = parent
 
     async def acquire(self, slots: contextlib.ExitStack) -> None:
-        """Acquire a slot, which is released when `slots` is closed."""
+        """Wait for a free thread slot, and register its release with the exit stack `slots`."""
         await self._slots.acquire()
         slots.callback(self._slots.release)
         if self._parent is not None:
@@ -50,7 +50,7 @@ cpu_time_callback: Final = ContextVar[Callable[[float], None] | None]("CPU accou
 
 @types.coroutine
 def with_cpu_accounting(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Generator[Any, None, T]:
-    """Await `work`, and call `charge` with the CPU seconds used each time that the coroutine has run."""
+    """Await `work`. Each time it suspends or ends, call `charge` with the CPU seconds used since it resumed."""
     step: Callable[[], object] = partial(work.send, None)
     while True:
         began_s = time.thread_time()

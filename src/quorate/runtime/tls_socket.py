@@ -9,7 +9,7 @@ from quorate.runtime.overriding import override
 
 
 class TlsSocket(ssl.SSLSocket):
-    """Closes a connection that the server has reset before TLS begins. Python 3.11 leaves it open."""
+    """An SSLSocket that closes itself if the server resets before the handshake. Python 3.11 would leak it."""
 
     @override
     def getpeername(self) -> object:

@@ -26,7 +26,7 @@ class NewAlertReceiver(Value, frozen=True, kw_only=True):
 
 
 class AlertReceiverChange(Value, frozen=True, kw_only=True):
-    """The request to change a receiver. A null field stays unchanged. A null secret is removed."""
+    """The request to change an alert receiver. Null leaves a field unchanged, but in `secrets` deletes the entry."""
 
     mode: AlertMode | None = None
     target: str | None = None
@@ -75,7 +75,7 @@ class AlertDelivery(Value, frozen=True, kw_only=True):
 
 
 class AlertView(Value, frozen=True, kw_only=True):
-    """One alert: what happened, the next step, and which receivers were notified."""
+    """One alert: what happened, the recommended action, and which receivers were notified."""
 
     id: str
     kind: str

@@ -1,4 +1,4 @@
-"""The API's response to a change, and the requests that several kinds of change share."""
+"""API types for modifying the cluster: the common response, batches, renames and long-running operations."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from quorate.schema.previews import Preview
 
 
 class ChangeResponse(Value, frozen=True, kw_only=True):
-    """The response to a request that changes something.
+    """The response to a request that modifies the cluster.
 
-    `outcome` is `accepted` if the caller did not request to wait for the effect of the change.
+    `outcome` is `accepted` if the caller did not ask to wait until the change takes effect.
     """
 
     id: str
@@ -87,10 +87,10 @@ class BatchRequest(Value, frozen=True, kw_only=True):
 
 
 class PropertyChange(Value, frozen=True, kw_only=True):
-    """The request to set common properties of an object, atomically.
+    """The request to atomically set properties that all objects of a kind have.
 
-    Both the property names of Quorate and those of Windows Server Failover Clustering (WSFC) are accepted. The value
-    null resets a property to its default.
+    A property can be given by its Quorate name or its Windows Server Failover Clustering (WSFC) name. Null resets a
+    property to its default.
     """
 
     properties: dict[str, PropertyValue] = {}

@@ -15,7 +15,7 @@ class DestroyRequest(Value, frozen=True, kw_only=True):
 
 
 class CustomCertificate(Value, frozen=True, kw_only=True):
-    """The request to use a custom TLS certificate at the cluster address. Both fields are in PEM format."""
+    """The request to serve a custom TLS certificate at the cluster's virtual IP. Both fields are in PEM format."""
 
     certificate: str
     """The certificate, followed by the intermediate certificates."""
@@ -23,7 +23,7 @@ class CustomCertificate(Value, frozen=True, kw_only=True):
 
 
 class ClusterCertificateView(Value, frozen=True, kw_only=True):
-    """The certificate that clients see at the cluster address."""
+    """The TLS certificate that clients see at the cluster's virtual IP."""
 
     as_of: Freshness
     names: tuple[str, ...] = ()
@@ -36,9 +36,9 @@ class ClusterCertificateView(Value, frozen=True, kw_only=True):
 
 
 class KeysResponse(Value, frozen=True, kw_only=True):
-    """The response to a machine that requests the cluster's shared keys: the keys, or its eviction record.
+    """The response to a machine that requests the cluster's shared keys.
 
-    The machine is identified by its public key.
+    A current node gets the keys. An evicted node gets the record of its eviction instead.
     """
 
     held: NodeKeys | None = None

@@ -1,7 +1,6 @@
-"""The configuration of a cluster as users write it in a file (decision 0191).
+"""The structure of a cluster configuration file (decision 0191).
 
-`wire.configuration_file` reads and writes the file. There, settings are on the same level as the other fields of an
-object.
+`wire.configuration_file` reads and writes the YAML, where an object's settings are inlined among its other fields.
 """
 
 from __future__ import annotations
@@ -55,7 +54,7 @@ class GroupSetEntry(Value, frozen=True, kw_only=True):
 
 
 class FenceDeviceEntry(Value, frozen=True, kw_only=True):
-    """A fence device in a configuration file. `plugs` maps node names to plugs."""
+    """A fence device in a configuration file. `plugs` maps each node name to its outlet or name on the device."""
 
     agent: str
     plugs: dict[str, str] = {}

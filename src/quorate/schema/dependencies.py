@@ -45,9 +45,9 @@ class GroupDependencies(Value, frozen=True, kw_only=True):
 
 
 class UnaffectedResource(Value, frozen=True, kw_only=True):
-    """A resource that stays online although a resource that it depends on goes offline.
+    """A resource that stays online when one of its dependencies goes offline, because of an OR dependency.
 
-    `by` names the alternative resources that remain online for this resource.
+    `by` names the alternative dependencies that remain online.
     """
 
     resource: str

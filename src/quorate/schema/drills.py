@@ -1,4 +1,4 @@
-"""API requests and responses for drills."""
+"""API requests and responses for drills: failures that are injected on purpose to test failover."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from quorate.schema.objects import Freshness
 
 
 class NewDrill(Value, frozen=True, kw_only=True):
-    """The request to start a drill."""
+    """The request to start a drill, which injects a failure to test failover."""
 
     kind: DrillKind
     target: str
@@ -16,14 +16,14 @@ class NewDrill(Value, frozen=True, kw_only=True):
 
 
 class DrillDowntimeView(Value, frozen=True, kw_only=True):
-    """The downtime of a group during a drill."""
+    """The downtime of a group during a failover drill."""
 
     group: str
     downtime_ms: int
 
 
 class DrillView(Value, frozen=True, kw_only=True):
-    """Shows a drill and its result."""
+    """A failover drill and its result."""
 
     id: str
     kind: DrillKind

@@ -8,7 +8,7 @@ from quorate.schema.objects import ClonedGroupView, Freshness, NodeState, Reason
 
 
 class CandidateNodeView(Value, frozen=True, kw_only=True):
-    """Whether a node can own a group, at which rank, and why."""
+    """Whether a node can own a group, the node's rank among the candidates, and the reason."""
 
     node: str
     owner: bool
@@ -19,7 +19,7 @@ class CandidateNodeView(Value, frozen=True, kw_only=True):
 
 
 class GroupExplanation(Value, frozen=True, kw_only=True):
-    """Explains why a group is on its node, why the group does not run, and what would help."""
+    """Explains a group's placement, why the group is not running (if so), and suggested fixes."""
 
     as_of: Freshness
     group: str
@@ -44,7 +44,7 @@ class GroupExplanation(Value, frozen=True, kw_only=True):
 
 
 class HostedGroupView(Value, frozen=True, kw_only=True):
-    """A group on the node, in a node's explanation: why it is there, and what happens to it next."""
+    """A group that a node owns: why the group is on that node, and what will happen to the group next."""
 
     group: str
     state: GroupState
@@ -54,10 +54,9 @@ class HostedGroupView(Value, frozen=True, kw_only=True):
 
 
 class NonHostedGroupView(Value, frozen=True, kw_only=True):
-    """A group on another node, in a node's explanation: whether it could run on this node.
+    """Whether a node could run a group that it does not own now.
 
-    `rank` is the node's rank among the possible owners of the group, or 0 if the node cannot own the group. `why` gives
-    the reason.
+    `rank` is the node's rank among the group's possible owners, or 0 if the node cannot own the group.
     """
 
     group: str
@@ -66,7 +65,7 @@ class NonHostedGroupView(Value, frozen=True, kw_only=True):
 
 
 class NodeExplanation(Value, frozen=True, kw_only=True):
-    """Explains why a node is in its state, why it owns or cannot own each group, and its drain progress."""
+    """Explains a node's state, which groups the node owns or could own, and the progress of a drain."""
 
     as_of: Freshness
     node: str

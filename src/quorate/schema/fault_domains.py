@@ -41,6 +41,6 @@ class FaultDomainView(Value, frozen=True, kw_only=True):
 
 
 class FaultDomainList(Value, frozen=True, kw_only=True):
-    """All fault domains, each after its parent. The same list can be imported."""
+    """All fault domains (sites, racks and chassis), with parents before their children."""
 
     domains: tuple[FaultDomainView, ...]

@@ -27,9 +27,9 @@ class NewFenceDevice(Value, frozen=True, kw_only=True):
 
 
 class FenceDeviceChange(Value, frozen=True, kw_only=True):
-    """The request to change a fence device. Fields that the request does not contain stay the same.
+    """The request to change a fence device. Omitted fields stay unchanged.
 
-    The value null removes a parameter. `plugs` replaces the plugs of all nodes.
+    Null removes a fence agent parameter. `plugs` replaces the whole mapping from nodes to their names on the device.
     """
 
     parameters: dict[str, str | None] = {}

@@ -1,4 +1,4 @@
-"""API requests and responses for group sets."""
+"""API requests and responses for group sets: named sets of groups that other groups can depend on."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ STARTUP_COUNT_ALL = NEVER_MS
 
 
 class GroupSetRequest(Value, frozen=True, kw_only=True):
-    """The request to create or change a group set.
+    """The request to create or change a group set: a named set of groups that other groups can depend on.
 
-    In a new group set, None means the default. In an existing one, None leaves the field unchanged.
+    None selects the default in a new set, and leaves the field unchanged in an existing set.
     """
 
     name: str = ""
@@ -32,7 +32,7 @@ class GroupSetRequest(Value, frozen=True, kw_only=True):
 
 
 class GroupSetView(Value, frozen=True, kw_only=True):
-    """The settings of a group set, and whether it is ready, so that the groups that wait for it can start."""
+    """The settings of a set of groups, and whether the set is ready, which lets dependent groups start."""
 
     id: str
     name: str

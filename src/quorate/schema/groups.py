@@ -35,9 +35,9 @@ class ReplicaActionRequest(Value, frozen=True, kw_only=True):
 
 
 class MaintenanceRequest(Value, frozen=True, kw_only=True):
-    """The request to start or end the maintenance of an object.
+    """The request to put an object into maintenance mode, or to take it out.
 
-    The cluster records who starts the maintenance, and why.
+    The cluster records who started the maintenance, and why.
     """
 
     on: bool = True
@@ -46,7 +46,7 @@ class MaintenanceRequest(Value, frozen=True, kw_only=True):
 
 
 class AdoptionRequest(Value, frozen=True, kw_only=True):
-    """The request to adopt the data on `node` as authoritative. It replaces the data of all other replicas."""
+    """The request to make the replica on `node` authoritative, overwriting the data of all other replicas."""
 
     node: str
     directory: str = ""

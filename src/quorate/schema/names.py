@@ -1,4 +1,4 @@
-"""The subset of each object list that shell completion needs."""
+"""API list responses reduced to object names, for shell completion."""
 
 from __future__ import annotations
 

@@ -17,8 +17,8 @@ class DrainRequest(Value, frozen=True, kw_only=True):
 class ResumeRequest(Value, frozen=True, kw_only=True):
     """The request to resume a node after a drain (behaviours 02 §7).
 
-    `failback` says what happens to the groups that the drain has moved away. With `policy`, each group follows its own
-    setting for failback. With `immediate`, all groups return to the node.
+    If `failback` is `immediate`, all drained groups return to the node. If it is `policy`, each group follows its own
+    failback setting.
     """
 
     failback: str = "policy"

@@ -185,7 +185,7 @@ class ResourceView(Value, frozen=True, kw_only=True):
 class ReplicaView(Value, frozen=True, kw_only=True):
     """The replica of a database or disk on one node.
 
-    While the cluster is choosing a primary, the role of an in-sync replica is `answered` or `silent`.
+    While a primary is being chosen, `role` is `answered` if the replica has reported its position, or else `silent`.
     """
 
     node: str
@@ -453,7 +453,7 @@ class InterfaceList(Value, frozen=True, kw_only=True):
 
 
 class WhoAmI(Value, frozen=True, kw_only=True):
-    """The caller's authenticated name and role, with details of the responding node and the endpoints."""
+    """The caller's authenticated name and role, the responding node's status, and the API addresses."""
 
     name: str
     role: str

@@ -1,6 +1,6 @@
-"""API responses of what-if queries: the preview of a change, and the forecast of failures (design §5).
+"""API responses for what-if queries: the effects of a planned change, or of a possible failure (design §5).
 
-`control.queries.forecast` creates them.
+`control.queries.forecast` computes the responses.
 """
 
 from __future__ import annotations
@@ -10,9 +10,9 @@ from quorate.schema.objects import Freshness, ReasonView
 
 
 class PredictedStepView(Value, frozen=True, kw_only=True):
-    """One predicted step of a dry run: a placement decision, or the start or stop of resources.
+    """One predicted step for a group in a dry run.
 
-    `what` is a decision (place, move, hold, stay), or an action on the resources on the node `target` (stop, start).
+    `what` is a placement decision (place, move, hold, stay), or a stop or start of resources on the node `target`.
     """
 
     group: str
@@ -86,7 +86,7 @@ class Preview(Value, frozen=True, kw_only=True):
 
 
 class FailureImpactView(Value, frozen=True, kw_only=True):
-    """The predicted effects of the failure of one node, one site or the quorum resource."""
+    """The predicted effects of losing one node, one site, or the quorum storage or witness."""
 
     lost: str
     kind: str
@@ -120,7 +120,7 @@ class FailureImpactView(Value, frozen=True, kw_only=True):
 
 
 class Forecast(Value, frozen=True, kw_only=True):
-    """Shows what would happen if any one node, any one site or the quorum resource were lost now."""
+    """The predicted effects of each single failure: of a node, a site, or the quorum storage or witness."""
 
     as_of: Freshness
     losses: tuple[FailureImpactView, ...]

@@ -21,7 +21,7 @@ class ProbeTarget(Value, frozen=True, kw_only=True):
 
 
 class ProbePlan(Value, frozen=True, kw_only=True):
-    """Tells a machine which others to probe during a validation. Nodes of a cluster do not probe each other."""
+    """Tells a machine which other machines to probe for `quorate validate`. Existing nodes skip each other."""
 
     own: int
     """The index in `machines` of the machine that receives this plan."""
@@ -33,7 +33,7 @@ class ProbePlan(Value, frozen=True, kw_only=True):
 
     @property
     def has_nodes(self) -> bool:
-        """Return True if some of the machines are nodes of a running cluster, which the others want to join."""
+        """Return True if any machine in the plan is already a node of a running cluster."""
         return any(machine.permit for machine in self.machines)
 
 
@@ -66,7 +66,7 @@ class MachineProbeResults(Value, frozen=True, kw_only=True):
 
 
 class JoinValidationRequest(Value, frozen=True, kw_only=True):
-    """The request to validate machines before they join. They must be listening on the ports in `plan`."""
+    """The request to validate machines before they join. The machines must listen on the ports in `plan`."""
 
     plan: ProbePlan
     machines: dict[str, EnrolmentRequest]
@@ -74,7 +74,7 @@ class JoinValidationRequest(Value, frozen=True, kw_only=True):
 
 
 class JoinValidationResponse(Value, frozen=True, kw_only=True):
-    """Whether the cluster would accept the machines, and the probes that its nodes have sent to them."""
+    """Why the cluster would refuse each joining machine, if at all, and the results of the network probes."""
 
     refusals: dict[str, tuple[Problem, ...]]
     """For each machine: everything that would prevent it from joining."""

@@ -30,7 +30,7 @@ class QuorumRequest(Value, frozen=True, kw_only=True):
 
 
 class VoterView(Value, frozen=True, kw_only=True):
-    """A node, storage or witness that has a vote or could get one."""
+    """A node, shared storage or witness that has a quorum vote or is eligible for one."""
 
     name: str
     kind: str

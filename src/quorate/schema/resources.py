@@ -13,8 +13,8 @@ from quorate.schema.objects import Freshness
 class NewResource(Value, frozen=True, kw_only=True):
     """The request to create a resource.
 
-    `properties` contains the properties that only this resource type has. `common` contains properties that every
-    resource has (behaviours 05 §4). In `properties`, `NAME@NODE` has the value for one node.
+    `properties` holds the type-specific properties. There, a key `NAME@NODE` overrides a property on one node. `common`
+    holds the properties that every resource has (behaviours 05 §4).
     """
 
     name: str

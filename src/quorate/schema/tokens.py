@@ -21,7 +21,7 @@ class TokenRequest(Value, frozen=True, kw_only=True):
 
 
 class NewTokenResponse(Value, frozen=True, kw_only=True):
-    """The response to `token create`. The cluster shows the token only once and does not store it."""
+    """A new join token. The cluster does not store the token's secret, so cannot show it again."""
 
     token: str
     expires_at: str
@@ -29,7 +29,7 @@ class NewTokenResponse(Value, frozen=True, kw_only=True):
 
 
 class TokenView(Value, frozen=True, kw_only=True):
-    """The state of a token, without its secret, which is not stored anywhere."""
+    """The state of a join token. The token's secret is not included, because the cluster does not store it."""
 
     id: str
     state: TokenState

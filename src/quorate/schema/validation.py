@@ -12,7 +12,7 @@ CheckResult = Literal["passed", "warning", "failed", "not_run", "not_applicable"
 
 
 class ValidationStatus(enum.IntFlag):
-    """The status of a validation, with the numbers of Windows Server Failover Clustering (WSFC)."""
+    """The status flags of a validation. The values match those of Windows Server Failover Clustering (WSFC)."""
 
     COMPLETED = 1
     HAS_UNSELECTED_TESTS = 2

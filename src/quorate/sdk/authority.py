@@ -1,7 +1,7 @@
-"""The facility that issues TLS credentials, with which the replicas of a resource authenticate each other.
+"""The API that issues TLS credentials, with which the replicas of a resource authenticate each other.
 
-Each resource has its own CA (decision 0225). Its certificates grant access to nothing else, so a type can give them to
-the user that runs its server. The type never gets the CA's private key.
+Each resource has its own CA (decision 0225). The certificates grant access to nothing else, so the resource type may
+give them to an unprivileged server. The resource type never gets the CA's private key.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from quorate.sdk.facilities import FacilityError
 
 
 class NoCredentials(FacilityError):
-    """Raised if this node cannot read the cluster's keys."""
+    """Raised if no TLS credentials can be issued, because this node cannot read the cluster's keys."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

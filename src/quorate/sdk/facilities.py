@@ -1,16 +1,16 @@
-"""The protocols of two facilities that the resource host offers to a type: processes and virtual IPs.
+"""The APIs (*facilities*) with which a resource type starts processes and adds virtual IPs.
 
-A facility belongs to one resource. It registers each process or address with the sentinel before starting or adding it,
-and unregisters it once it is gone. So the sentinel can stop every part of a resource without the resource host (design
-§2), and a type cannot forget to register anything. `sdk.memory` has fakes of the facilities for tests.
+Each process and address is first registered with the sentinel, the supervisor process that enforces the node's lease.
+So the sentinel can stop every part of a resource, even if the resource type's code hangs (design §2). `sdk.memory` has
+fakes of the facilities for tests.
 
 The facilities raise these errors:
 
     FacilityError
-    ├── HoldRefused         the node may start nothing now (no lease, or no sentinel): try later or elsewhere
-    ├── CannotStart         the program cannot be started as specified: the administrator must fix it
-    ├── CannotLimit         the resource limits cannot be applied: another node may be able to
-    └── NoInterface         this node has no usable interface for the address: another node may have one
+    ├── HoldRefused       the node may start nothing now (no lease, or no sentinel): try later or elsewhere
+    ├── CannotStart       the program cannot be started as specified: the administrator must fix it
+    ├── CannotLimit       the resource limits cannot be applied: another node may be able to
+    └── NoInterface       this node has no usable interface for the address: another node may have one
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class FacilityError(Exception):
 
 
 class HoldRefused(FacilityError):
-    """Raised if the node may not start a process or add an address: it has no lease, or its sentinel refuses."""
+    """Raised if the node may not start a process or add an address now, for example because it has no lease."""
 
 
 class CannotStart(FacilityError):
@@ -215,19 +215,19 @@ class Processes(Protocol):
     """Starts the programs of one resource."""
 
     async def hold(self, pid: int, on_end: Callable[[], None]) -> HeldProcess:
-        """Register with the sentinel a process that a system daemon has started for the resource.
+        """Have a process killed when the node's lease expires. Use this if a system daemon started it.
 
-        From then on, the process is killed when the lease expires, but its children are not. `on_end` is called in the
-        event loop when the process exits. Raise HoldRefused, also if there is no such process. A refused process is
-        killed.
+        The process's children are not killed. `on_end` is called in the event loop when the process exits. Raise
+        HoldRefused if there is no such process, or if the node may not run it now. In the latter case, kill the
+        process.
         """
         ...
 
     async def open_sandbox(self, on_empty: Callable[[], None], *, sees_machine: bool = False) -> Sandbox:
-        """Register a new sandbox with the sentinel, and return it.
+        """Create a sandbox: a set of processes that are killed together, at the latest when the lease expires.
 
-        Its programs get their own PID namespace. With `sees_machine`, they see all processes and write PID files that
-        are valid on the host, but cannot have limits. That requires a node started by systemd.
+        By default, the sandbox has its own PID namespace. With `sees_machine`, its programs share the host's PID
+        namespace, but cannot have resource limits. `sees_machine` requires that systemd has started Quorate.
 
         `on_empty` is called in the event loop whenever the last process in the sandbox exits. Raise CannotStart or
         HoldRefused.
@@ -235,7 +235,7 @@ class Processes(Protocol):
         ...
 
     async def start(self, program: Program, on_end: Callable[[ProgramEnd], None]) -> RunningProgram:
-        """Register the program with the sentinel and start it.
+        """Start a program that is killed if the node's lease expires.
 
         Return once the program is running. `on_end` is called once, in the event loop, when the program exits for any
         reason. Raise CannotStart, CannotLimit or HoldRefused.
@@ -266,10 +266,9 @@ class Addresses(Protocol):
         ...
 
     async def protect(self, address: ServiceAddress) -> None:
-        """Register a virtual IP with the sentinel, and add it to the address guard.
+        """Tie a virtual IP to the node's lease. Call this before `add`.
 
-        The address guard is an nftables filter that passes packets only while the node's lease is valid. Raise
-        HoldRefused.
+        When the lease expires, nftables drops the address's packets, and the address is removed. Raise HoldRefused.
         """
         ...
 

@@ -1,7 +1,7 @@
-"""Safely reads a small file whose path is a property, such as a PID file.
+"""Safely reads a small file, such as a PID file, whose path is set in a resource property.
 
-The file may be in an unprivileged user's directory. That user can replace it with a FIFO, a symlink, or a file system
-that hangs. `files.paths` rejects FIFOs and symlinks, and a hung file system blocks only a separate thread.
+An unprivileged user may be able to replace the file with a FIFO, a symlink, or a mount that hangs. So FIFOs and
+symlinks are rejected (`files.paths`), and the file is read in a separate thread.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ class SmallFile:
         self._disk = DiskExecutor("its disk", READ_TIMEOUT_S)
 
     async def read(self, path: str, limit_bytes: int, parse: Callable[[bytes], T]) -> T:
-        """Read the first bytes of the file, and return the result of `parse` for them.
+        """Read up to `limit_bytes` of the file, and return `parse(content)`.
 
-        If the file is missing, `parse` gets b"". It runs in the reading thread, so it can read more files. Raise
+        A missing file counts as empty. `parse` runs in the I/O thread, so it may read other files. Raise
         CannotComeOnlineHere.
         """
 

@@ -1,7 +1,6 @@
-"""In-memory fakes of the resource host's facilities, for testing resource types.
+"""In-memory fakes of the APIs for processes, addresses, units and mounts, for testing resource types.
 
-The fakes only record what they are told to do. `World` determines whether they refuse a request, hang, or report an
-address as in use.
+The fakes only record requests. A `World` configures them to refuse a request, hang, or report an address as in use.
 """
 
 # ruff: noqa: ARG002, D102 - what replaces a method is documented where the method is declared, and takes what it takes
@@ -313,7 +312,7 @@ class MemoryMounts(Mounts):
 
     @override
     async def claim(self, devices: Sequence[str]) -> None:
-        """Do nothing: the fake has no other resources."""
+        """Do nothing: in the fake, no other resource competes for the disks."""
 
     @override
     async def watch_disk(self, device: str, timeout_ms: int, on_hang: Callable[[str], None]) -> None:

@@ -1,10 +1,10 @@
-"""The protocol of the facility that mounts file systems.
+"""The API with which a resource type mounts file systems.
 
 A `device` is the path of a block device, or the source of a network file system, such as server:/export or
 //server/share.
 
-The facility registers the device with the sentinel before mounting it. So when the node's lease expires, the sentinel
-can cut off access to it without the resource host.
+Each device is first registered with the sentinel, the node's supervisor process. When the node's lease expires, the
+sentinel cuts off access to the device.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class Mounts(Protocol):
         ...
 
     async def claim(self, devices: Sequence[str]) -> None:
-        """Claim these block devices, and no others, for this resource cluster-wide. Call this before writing to them.
+        """Record cluster-wide that this resource uses exactly these block devices. Call this before writing.
 
         Disks are identified by UUID. The claim lasts until the next call, or until the resource is deleted. Mounts left
         over from an expired lease are removed. Raise DiskTaken, MountFailed, DeviceMissing or HoldRefused.
@@ -97,12 +97,12 @@ class Mounts(Protocol):
         ...
 
     async def hold_replicated_disk(self, minor: int) -> None:
-        """Register a DRBD device with the sentinel for self-fencing, before setting it up. Raise HoldRefused."""
+        """Have a DRBD device disconnected when the lease expires. Call this before setup. Raise HoldRefused."""
         ...
 
     async def end_replicated_disk(self, minor: int) -> None:
-        """Take a DRBD device down. If it is in use, kill its users and make all further I/O fail.
+        """Take a DRBD device down. If processes still use the device, kill them and make all further I/O fail.
 
-        Such a device stays in the kernel, diskless, until a later call finds it unused. Raise MountFailed.
+        A device that was in use stays in the kernel, diskless, until a later call finds it unused. Raise MountFailed.
         """
         ...

@@ -1,8 +1,8 @@
 """Stops a process that the cluster did not start, such as a program that was started by hand.
 
-This is the only way in which a built-in type signals a process outside its sandboxes. The PID comes from a file that an
-unprivileged user may have written. So open a pidfd first, then check the process, and then stop it. That way, neither
-the check nor a signal can hit a later process that reuses the PID.
+Built-in resource types signal such processes only through this module. The PID comes from an untrusted file. So first
+open a pidfd, then verify the process, and then stop it. That way, a signal cannot hit a later process that reuses the
+PID.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ class OutsideProcess:
     """A pidfd for a process that the cluster did not start. It is valid until `close` or `end` is called."""
 
     def __init__(self, pid: int, program: str) -> None:
-        """Open the process. `program` is its name in messages. Raise OSError or OverflowError if there is none."""
+        """Open a pidfd. `program` is the name for messages. Raise OSError or OverflowError for an unknown PID."""
         self.pid, self.program = pid, program
         self._pidfd = os.pidfd_open(pid)
 

@@ -81,8 +81,8 @@ class Adoption(msgspec.Struct, frozen=True):
 class MembersDoNotFollow(ResourceFailed):
     """Raised by `online` if the new primary works, but too few of its synchronous standbys follow it.
 
-    A standby may need a rebuild first, which it does not get while the primary relies on it. So the cluster records
-    that only the primary is in sync, and calls `online` again with a promotion that has no `members`.
+    A standby may need a rebuild, but is never rebuilt while it counts as synchronous. So the cluster records that only
+    the primary is in sync, and calls `online` again without synchronous standbys.
     """
 
 
@@ -111,10 +111,10 @@ class ReplicatedType(ResourceType):
     """A local file for state that the type cannot store in its data. The host sets it after `open`."""
 
     async def adopt_data(self, adoption: Adoption) -> tuple[str, int]:
-        """Import existing data as this node's replica, and leave it disconnected from any primary, as after `seal`.
+        """Import existing data as this node's replica, and leave the replica disconnected from any primary.
 
-        Return the data set's identity, and the highest generation ever used, including those in an archive. After a
-        crash, the host calls this again with the same `adoption.number`.
+        Return the data set's identity, and the highest promotion generation in the data or its archive. After a crash,
+        this method is called again with the same `adoption.number`.
         """
         raise ResourceFailed(f"this type cannot adopt the data in {adoption.folder or 'its directory'}")
 
@@ -183,10 +183,10 @@ class ReplicatedType(ResourceType):
         """
 
     def must_start_alone(self) -> bool:
-        """Return True if this replica has its data, but every other replica needs a rebuild to follow it.
+        """Return True if this replica has usable data, but every other replica needs a rebuild to follow it.
 
-        The cluster then promotes it without synchronous standbys. Otherwise its first start would fail with
-        `MembersDoNotFollow`. Use only cached results of earlier calls.
+        The cluster then promotes this replica without synchronous standbys, instead of waiting for
+        `MembersDoNotFollow`. Do no I/O: use only the results of earlier calls.
         """
         return False
 
@@ -199,14 +199,14 @@ class ReplicatedType(ResourceType):
         return ""
 
     def details(self) -> ReplicaDetails:
-        """Return this replica's lag, progress and pending changes. Use only cached results of earlier calls.
+        """Return this replica's lag, rebuild progress, and the settings that wait for a restart.
 
-        The host polls every second, also during `rebuild`.
+        Do no I/O: use only the results of earlier calls. This method is polled every second, also during `rebuild`.
         """
         return EMPTY_REPLICA_DETAILS
 
     async def stop_standby(self) -> None:
-        """Stop a standby, because an administrator has requested a restart or a rebuild. It must stay stopped."""
+        """Stop a standby for a restart or rebuild that an administrator requested. Do not start it again."""
         await self.terminate()
 
     @abstractmethod

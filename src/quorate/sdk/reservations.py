@@ -1,8 +1,7 @@
-"""The protocol of the facility that reserves disks.
+"""The API with which a resource type takes SCSI-3 persistent reservations.
 
-A SAN disk can be visible to many machines. While a node holds a SCSI-3 persistent reservation, the disk itself rejects
-writes from all other machines. The resource's next owner preempts the reservation, so the previous owner can no longer
-write, even if its state is unknown.
+While a node holds a reservation, the shared disk itself rejects writes from all other machines. The resource's next
+owner preempts the reservation, so the previous owner can no longer write, even if it is unreachable.
 """
 
 from __future__ import annotations

@@ -81,9 +81,9 @@ class UnknownVerb(Exception):
 
 
 class Context(Protocol):
-    """The interface through which a type's instance reads its configuration, uses facilities and reports state.
+    """A resource's interface to the cluster: its configuration, the APIs for processes and disks, and reporting.
 
-    An instance deliberately has no access to anything else in the cluster (behaviours 04 §12).
+    A resource deliberately has no access to anything else in the cluster (behaviours 04 §12).
     """
 
     @property
@@ -93,7 +93,7 @@ class Context(Protocol):
 
     @property
     def name(self) -> str:
-        """Return the name of the resource. Other groups can use the same name, so name files after `resource_id`."""
+        """Return the resource's name, which is unique only within its group. Use `resource_id` in file names."""
         ...
 
     @property
@@ -220,14 +220,14 @@ class Context(Protocol):
         ...
 
     def clear_failure(self) -> None:
-        """Clear an *embedded* failure (one inside a resource that stays online) after recovery.
+        """Report recovery from an *embedded* failure: a partial failure during which the resource stays online.
 
-        Otherwise do nothing.
+        Do nothing if no such failure was reported.
         """
         ...
 
     def report_found(self, what: str) -> None:
-        """Report that part of the resource is already running, although this instance did not start it.
+        """Report that part of the resource is already running, although this object did not start it.
 
         The report appears in the resource's status and as an event.
         """
@@ -283,9 +283,9 @@ class ResourceType(ABC):
         return
 
     async def prepare(self) -> None:
-        """Prepare for a possible `online` on this node, with work that is harmless and saves time later.
+        """Do harmless work in advance that would speed up a later `online` on this node.
 
-        The host only logs errors from `prepare`.
+        Errors from `prepare` are only logged.
         """
         return
 

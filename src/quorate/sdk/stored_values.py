@@ -1,8 +1,8 @@
-"""The protocol of the facility that stores small values in the cluster database.
+"""The API with which a resource type stores small values in the cluster database.
 
-The values belong to the resource, and are deleted with it. Programs and other resources cannot read or write them. Only
-the owner of the resource's group can write them. So a value can record that some work has started, which keeps other
-nodes from starting it too.
+The values are private to one resource, and are deleted with it. Even the resource's programs cannot access them. Only
+the node that owns the resource's group can write. So a value can record that a job has started, to keep other nodes
+from starting the same job.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The protocol of the facility that runs systemd units.
+"""The API with which a resource type runs systemd units.
 
-The cluster takes control of the unit before the resource comes online (decision 0162). The facility registers the unit
-with the sentinel before starting it, so the sentinel can stop the unit without the resource host.
+The cluster takes control of a unit before the resource comes online (decision 0162). The unit is registered with the
+sentinel, the node's supervisor process, which stops the unit when the node's lease expires.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class Units(Protocol):
         ...
 
     async def unusable(self, unit: str) -> str:
-        """Return "" if this node can run an installed unit, or else the reason, as a phrase to follow its name."""
+        """Return why this node cannot run an installed unit, or "" if it can. The text omits the unit's name."""
         ...
 
     async def running(self, unit: str) -> bool:
@@ -36,10 +36,10 @@ class Units(Protocol):
         ...
 
     async def start(self, unit: str, on_end: Callable[[str], None]) -> None:
-        """Register the unit with the sentinel and start it. Return when systemd's start job has finished.
+        """Start the unit, and tie it to the node's lease. Return when systemd's start job has finished.
 
-        If the unit is already running, adopt it as it is. `on_end` is called once, in the event loop, with a reason if
-        the unit stops on its own. Raise UnitFailed, UnitMissing or HoldRefused.
+        A unit that is already running is not restarted. If the unit stops on its own, `on_end` is called once, in the
+        event loop, with the reason. Raise UnitFailed, UnitMissing or HoldRefused.
         """
         ...
 
@@ -50,6 +50,6 @@ class Units(Protocol):
     async def kill(self, unit: str) -> None:
         """Kill all processes of the unit immediately. Return when none is left.
 
-        If that would not stop the unit, stop it gracefully. Raise UnitFailed.
+        If killing its processes would not stop the unit, run a normal stop instead. Raise UnitFailed.
         """
         ...

@@ -73,9 +73,9 @@ MAX_LINES: Final = 200
 
 
 class Console:
-    """The console application, backed by this node's daemon.
+    """The web console application, which gets its data from the local Quorate daemon.
 
-    `wait_s` is how long to wait for a change before showing the next page.
+    After submitting a change, the console waits up to `wait_s` seconds for the effect before showing the next page.
     """
 
     def __init__(self, daemon: DaemonClient, wait_s: float = CHANGE_WAIT_S) -> None:
@@ -181,7 +181,7 @@ class Console:
         await self._live.stop()
 
     def _page(self, page: Page, *, changes: bool = False) -> Callable[[Request], Awaitable[Response]]:
-        """Wrap a page handler in the session check and, if it `changes` something, the CSRF check."""
+        """Wrap a page handler in a session check, and also in a CSRF check if `changes` is set."""
 
         async def endpoint(request: Request) -> Response:
             session = session_token(request)

@@ -156,7 +156,7 @@ class ChangePages:
         return await self._removal_dialog(request, session, form, "Delete receiver {}", "DELETE", path, argv, "/alerts")
 
     async def set_password(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the dialog for adding or changing a user, or apply it."""
+        """Show the dialog that adds a user or changes a user's password and role, or save the user."""
         name, role = request.path_params.get("id", ""), "viewer"
         if name:
             users = (await self._daemon.read(session, "/v1/users", UserList)).users
@@ -172,7 +172,7 @@ class ChangePages:
         )
 
     async def set_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show the dialog for adding or changing a fence device, or apply it."""
+        """Show the dialog that adds or changes a fence device, or save the device."""
         summary, name = await self._renderer.summary(session), quote(request.path_params.get("id", ""), safe="")
         current = await self._daemon.read(session, f"/v1/fence/{name}", FenceDeviceView) if name else None
         dialog = device_dialog(request.url.path, (node.name for node in summary.status.nodes), current, form)
@@ -242,7 +242,7 @@ class ChangePages:
         return await self._dialogs.respond(session, summary, dialog, form)
 
     async def incident(self, request: Request, session: str, form: dict[str, str]) -> Response:
-        """Show an incident, or add a note to it. If the note is rejected, the page keeps its text."""
+        """Show an incident, or add a note to it. A rejected note stays in the form."""
         path, problems = f"/v1/incidents/{quote(request.path_params['id'])}", tuple[Problem, ...]()
         text = form.get("text", "").replace("\r\n", "\n")
         if form.get("do") == "it":

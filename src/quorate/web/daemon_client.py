@@ -1,6 +1,6 @@
-"""The console's client for this node's daemon. Each request carries its user's session.
+"""The web console's client for the local Quorate daemon. Each request carries a user's session token.
 
-The `client` package does not fit here: it has one identity per connection, and retries requests on other nodes.
+The `client` package is not used, because it has one identity per connection and retries requests on other nodes.
 """
 
 from __future__ import annotations
@@ -97,7 +97,7 @@ class DaemonClient:
         return decode(response, NewTokenResponse, "response")
 
     async def changes(self, session: str) -> AsyncIterator[StoreChange | None]:
-        """Yield None once connected, then each store change. Raises RequestFailed."""
+        """Yield None once connected, then an event for each change in the cluster database. Raises RequestFailed."""
         headers = {"authorization": f"Bearer {session}"}
         url = f"{DAEMON_URL}/v1/events?changes=true"
         request = HttpRequest("GET", url, timeout_s=EVENTS_TIMEOUT_S, max_bytes=MAX_RESPONSE_BYTES, headers=headers)
@@ -153,7 +153,7 @@ class DaemonClient:
 
 
 async def history_or_empty(changes: Awaitable[PastChanges]) -> PastChanges:
-    """Await a request for the configuration history. Return an empty one if etcd does not respond.
+    """Await a request for the configuration history. Return an empty history if etcd does not respond.
 
     Raises RequestFailed if the user lacks access.
     """

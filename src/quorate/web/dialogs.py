@@ -1,7 +1,6 @@
-"""Previews a change, and commits it only after the user has seen the preview.
+"""Previews a change to the cluster, and commits the change only after the user has seen the preview.
 
-Every change in the console uses the same dialog: options, consequences, a reason for the history, and the equivalent
-command.
+Every dialog shows the options, the predicted effects, a field for the user's reason, and the equivalent CLI command.
 """
 
 from __future__ import annotations
@@ -84,9 +83,9 @@ class DialogHandler:
         return self._page(session, summary, dialog, form, preview, problems, warnings, has_changed=has_changed)
 
     async def _preview(self, session: str, dialog: Dialog, query: Mapping[str, str]) -> ChangeResponse:
-        """Return the preview of the change. Raises RequestFailed with all problems.
+        """Return the preview of the change. Raises RequestFailed with all validation errors.
 
-        The daemon validates the reason before all other fields, so retry without an invalid reason to get the rest.
+        If the user's `reason` is too long, the daemon checks nothing else. So retry without it to get the other errors.
         """
         send = functools.partial(self._daemon.change, session, dialog.method, dialog.path, dialog.body, preview="true")
         try:

@@ -32,9 +32,9 @@ def icon(name: str) -> Markup:
 
 
 def voter_dots(up: int, total: int, needed: int, label: str = "", *, radius: float = 3.5, gap: float = 3) -> Markup:
-    """Return one dot per voter, with a line at the majority. Voters that are up come first.
+    """Draw one dot per quorum voter, with a line after the `needed` dots that make a majority.
 
-    Filled dots to the right of the line are voters that the cluster can still lose.
+    Voters that are up come first and are filled. So the filled dots after the line show how many voters may still fail.
     """
     step, notch, height = 2 * radius + gap, 2 * gap + 1.5, 2 * radius + 6
     parts, x = Markup(), radius + 0.75
@@ -54,7 +54,7 @@ def voter_dots(up: int, total: int, needed: int, label: str = "", *, radius: flo
 
 
 def phase_bar(phases: Sequence[tuple[str, float, float]], whole: float) -> Markup:
-    """Draw a timeline bar from phases (name, start, end). `whole` is the duration of the full width."""
+    """Draw a timeline bar from phases (name, start, end). The bar's full width stands for the duration `whole`."""
     parts = Markup()
     for name, start, end in phases:
         x, width = 100 * start / whole, 100 * (end - start) / whole
@@ -65,9 +65,9 @@ def phase_bar(phases: Sequence[tuple[str, float, float]], whole: float) -> Marku
 
 
 def dependency_tree(lanes: Sequence[int], lines: Sequence[tuple[int, int]], signs: Sequence[str]) -> Markup:
-    """Return the dependency diagram for a table of resources. A resource is above its dependencies.
+    """Draw the dependency graph next to a table of resources, with one icon from `signs` per row.
 
-    `lanes` holds the column of each row, and `lines` the pair of rows that each line connects.
+    `lanes` gives the graph column of each row's icon. `lines` lists the pairs of rows to connect.
     """
 
     def place(row: int) -> tuple[int, int]:

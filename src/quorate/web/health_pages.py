@@ -54,7 +54,7 @@ class HealthPages:
         )
 
     async def this_month(self, session: str, me: WhoAmI, group: str) -> AvailabilityRow | None:
-        """Return a group's uptime in the current month, or None if it is unavailable."""
+        """Return a group's uptime in the current month, or None if the daemon provides no data."""
         found = await view_or_none(self._views.read_allow_stale(session, me, AVAILABILITY_PATH, AvailabilityList))
         return next((availability_row(one) for one in found.groups if one.group == group), None) if found else None
 
@@ -70,7 +70,7 @@ class HealthPages:
         return self._renderer.show("alerts.html", session, summary, "settings", content=content)
 
     async def send_test(self, request: Request, session: str) -> Response:
-        """Send a test alert. Later pages show the result."""
+        """Send a test alert. The result appears as a flash message."""
         receiver = (await read_form(request)).get("receiver", "")
 
         async def send() -> tuple[Problem, ...]:
@@ -81,7 +81,7 @@ class HealthPages:
         return await self._test(session, f"Send a test message to {receiver}", send(), "/alerts")
 
     async def test_device(self, request: Request, session: str) -> Response:
-        """Test a fence device. Later pages show the result."""
+        """Test a fence device. The result appears as a flash message."""
         device = (await read_form(request)).get("device", "")
 
         async def run_test() -> tuple[Problem, ...]:

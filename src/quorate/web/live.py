@@ -1,7 +1,7 @@
-"""Notifies open pages that something in the cluster has changed.
+"""Notifies open browser pages that something in the cluster has changed.
 
-All pages share one event stream from the daemon, because each stream costs the daemon work. A page learns only that
-something changed, and then reloads its content in its own user's session.
+All pages share one event stream from the daemon, to limit the daemon's load. A notification carries no data: each page
+reloads its content with its own user's permissions.
 """
 
 from __future__ import annotations
@@ -44,9 +44,9 @@ class LiveUpdates:
         self._timer: asyncio.TimerHandle | None = None
 
     async def follow(self, session: str, on_change: ChangeCallback) -> AsyncIterator[bytes]:
-        """Yield server-sent events for one page: `changed`, or `alive` if nothing has changed.
+        """Yield server-sent events for one page. Call `on_change` for each change in the cluster database.
 
-        If the daemon does not respond, the page gets `silent` instead. `on_change` is called for each store change.
+        The event is `changed` after a change, `silent` if the daemon is unreachable, and otherwise `alive`.
         """
         self._sessions[session] += 1
         if self._reader is None or self._reader.done():

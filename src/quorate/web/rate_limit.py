@@ -1,7 +1,7 @@
-"""Rate-limits the console's API requests by the time that the daemon spends on them.
+"""Rate-limits the console's API requests, so that each endpoint uses only a small part of the daemon's time.
 
-Some views of a large cluster take the daemon half a second or more. So if a large cluster changes constantly, pages lag
-by a few seconds. Isolated changes appear immediately.
+In a large cluster, one request can take half a second. If such a cluster changes constantly, the limit makes pages lag
+by a few seconds. Occasional changes appear immediately.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""The result of each user's last change in the console.
+"""Flash messages that show each user the result of their last change in the console.
 
-The user's next pages show it for a while, like a flash message.
+A message appears on every page until it expires.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class OperationResult(LocalValue):
 
 
 class RecentResults:
-    """Stores the flash message of each session. `changed` is called when a pending one is updated."""
+    """Stores each session's flash message. Calls `changed` when a pending operation's outcome arrives."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self._changed = changed
@@ -54,7 +54,7 @@ class RecentResults:
         return result if until_s > time.monotonic() else None
 
     def follow(self, session: str, result: OperationResult, end: Awaitable[ChangeResponse]) -> None:
-        """Store the flash message of a pending operation, and update it when `end` returns the outcome."""
+        """Store the flash message of a pending operation. Await `end` in the background, then update the message."""
         self.record(session, result)
 
         async def wait() -> None:

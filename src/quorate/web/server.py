@@ -1,7 +1,7 @@
-"""The console process.
+"""The web console's process.
 
-It listens on its own socket, to which the daemon proxies browser connections, and queries the daemon on another socket.
-It holds no key or password of the cluster.
+The Quorate daemon proxies browser connections to the console's Unix socket. The console calls the daemon's API over a
+second socket, and holds no cluster keys or passwords.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class BrowserProtocol(RequestTimeoutProtocol):
 
     @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Read the browser's address from the name of the peer socket."""
+        """Read the browser's IP address, which the daemon has encoded in the name of the connecting socket."""
         assert isinstance(transport, asyncio.Transport)
         super().connection_made(transport)
         self.client = parse_browser_address(transport.get_extra_info("peername") or "")

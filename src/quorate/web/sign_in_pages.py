@@ -42,9 +42,9 @@ class SignInPages:
         )
 
     async def resume_form(self, request: Request, session: str) -> Response:
-        """Handle a form with an outdated CSRF token: let the user resubmit it in the current session.
+        """Handle a form whose CSRF token is outdated, by letting the user resubmit it in the current session.
 
-        This happens after the user has signed in again, e.g. in another window. Cross-origin requests are rejected.
+        A token becomes outdated when the user signs in again, e.g. in another window. Cross-origin forms are rejected.
         """
         if not is_same_origin(request) or not await self.is_valid_session(session):
             return self._renderer.render("refused.html", 403, problems=())
@@ -126,5 +126,5 @@ async def _user_input(request: Request) -> dict[str, str]:
 
 
 def _is_local_path(path: str) -> bool:
-    """Browsers treat a backslash as a slash, so it could lead to another site."""
+    """Return True if `path` stays on this site. Backslashes are rejected, because browsers read them as slashes."""
     return path.startswith("/") and not path.startswith("//") and "\\" not in path

@@ -1,7 +1,7 @@
-"""Caches the cluster status, which every page shows.
+"""Caches the cluster status, which every console page shows.
 
-The status of a large cluster takes the daemon half a second. So if only a few groups have changed, the console fetches
-just those, and the full status a little later.
+The daemon needs half a second to compute the status of a large cluster. So if only a few groups have changed, the
+console fetches those groups first, and refreshes the full status in the background.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class StatusCache:
         self._updating: asyncio.Task[None] | None = None
 
     def record_change(self, change: StoreChange | None) -> float:
-        """Mark what a store change has made stale. Return the seconds until pages can fetch the new status."""
+        """Mark the changed parts of the status as stale. Return the seconds until a refresh is allowed."""
         if change is None:
             self.notified = (0, 0)
             return 0.0
@@ -55,7 +55,7 @@ class StatusCache:
         return 0.0
 
     async def read(self, session: str, me: WhoAmI) -> ClusterStatus:
-        """Return the cluster status, refreshed if `me` reports a newer store revision. Raises RequestFailed."""
+        """Return the status, refreshed if `me` (`/v1/me`) shows a newer etcd revision. Raises RequestFailed."""
         if self._status is not None and self._can_update_partially(store_position(me)):
             if self._updating is None or self._updating.done():
                 self._updating = start_task(

@@ -1,7 +1,7 @@
 """Caches the API responses (views) that every console page shows.
 
-Hundreds of pages can be open, and some views of a large cluster take the daemon seconds. So each view is fetched once
-for all pages, and again only after the cluster database has changed.
+Hundreds of pages can be open, and in a large cluster one response can take seconds. So all pages share each response,
+until the cluster database changes or the response expires.
 """
 
 from __future__ import annotations
@@ -46,9 +46,9 @@ class ViewCache:
         self._timers: dict[ViewKey, asyncio.TimerHandle] = {}
 
     async def read(self, session: str, me: WhoAmI, path: str, kind: type[V], /, **query: str) -> V:
-        """Return an API response, from the cache if it is current or if the endpoint is rate-limited.
+        """Return an API response. Use the cached one if it is up to date, or if the rate limit forbids a request.
 
-        `me`, the response of `/v1/me`, holds the daemon's current store revision. Raises RequestFailed.
+        `me`, the response of `/v1/me`, tells the current revision of the cluster database. Raises RequestFailed.
         """
         key = _key(path, query)
         entry = self._entries.get(key)
@@ -82,7 +82,7 @@ class ViewCache:
         return cast("V", entry.response.result())
 
     async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
-        """Like `read_allow_stale`, but return None if the initial fetch times out or the latest refresh has failed."""
+        """Return a possibly stale response, or None if the first fetch is slow or the latest fetch has failed."""
         try:
             async with asyncio.timeout(OPTIONAL_VIEW_TIMEOUT_S):
                 if (first := self._entries.get((path,))) is not None:

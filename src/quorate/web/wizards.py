@@ -149,9 +149,9 @@ class WizardPages:
         return tuple(name.removeprefix(prefix) for name in found.types if name.startswith(prefix))
 
     async def _preflight(self, session: str, resources: Iterable[NewResource]) -> PreflightFindings:
-        """Run the preflight checks for the resources on the nodes.
+        """Run the preflight checks for the new resources on the nodes.
 
-        A resource has no findings if its settings are incomplete, or if the user may not create it.
+        A resource is skipped if its settings are incomplete, or if the user may not create it.
         """
 
         async def check(resource: NewResource) -> ResourcePreflightResponse | None:

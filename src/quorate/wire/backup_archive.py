@@ -1,11 +1,10 @@
-"""Read and write a backup as a tar archive of three files.
+"""Read and write a backup of the cluster database as a tar archive of three files.
 
-In order: `manifest.json` describes the backup and has the SHA-256 of `entries.jsonl`. `entries.jsonl` has one store key
-per line, with its value in base64. `COMPLETE` has the SHA-256 of the manifest, and marks the end.
+The files are, in order: `manifest.json` (metadata, and the SHA-256 of the next file), `entries.jsonl` (one etcd key per
+line, with its value in base64), and `COMPLETE` (the SHA-256 of the manifest).
 
-The whole archive is verified before its content is returned, and a truncated or modified one is rejected with the
-reason (DB-07). Only exactly this layout is read, because `tarfile` would also expand sparse files, which can be larger
-than the archive.
+The whole archive is verified before any content is returned (DB-07). Only this exact layout is accepted, because
+`tarfile` would expand sparse files, which can be far larger than the archive.
 """
 
 from __future__ import annotations
@@ -40,7 +39,7 @@ def serialize_entries(entries: tuple[BackupEntry, ...]) -> bytes:
 
 
 def write_archive(manifest: BackupManifest, lines: bytes) -> bytes:
-    """Return a backup archive as bytes. `manifest` must already have the size and the checksum of `lines`."""
+    """Return a backup archive as bytes. `manifest` must have the size and checksum of the entries in `lines`."""
     described = encode(manifest) + b"\n"
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.PAX_FORMAT) as archive:
@@ -56,7 +55,7 @@ def write_archive(manifest: BackupManifest, lines: bytes) -> bytes:
 
 
 def read_archive(data: bytes, where: str) -> Backup:
-    """Parse and verify a backup archive. Raises CorruptData at the first fault, naming the archive as `where`."""
+    """Parse and verify a backup archive. Raises CorruptData, whose message calls the archive `where`."""
     files = _files(data, where)
     mark = files.get(END_MARKER_FILE)
     if mark is None:
@@ -84,7 +83,7 @@ def read_archive(data: bytes, where: str) -> Backup:
 
 
 def _files(data: bytes, where: str) -> dict[str, bytes]:
-    """Files that a truncated archive lacks are omitted from the result."""
+    """Return the archive's files by name. If the archive ends early, the remaining files are omitted."""
     found: dict[str, bytes] = {}
     at = 0
     for name in (MANIFEST_FILE, ENTRIES_FILE, END_MARKER_FILE):

@@ -1,8 +1,8 @@
 """Read and write YAML configuration files (decision 0191).
 
-Only plain data is read: maps, lists, strings, numbers, booleans and null. YAML 1.1's implicit types do not apply: `no`
-is a string, and `12:30` is not a number. The reader constructs no objects and does not recurse, so no file can overload
-it. `lines` maps each value to its line, for error messages.
+Only maps, lists, strings, numbers, booleans and null are read. YAML 1.1's implicit types do not apply: `no` and `12:30`
+are strings. The parser constructs no Python objects from tags and does not recurse, so it is safe for untrusted files.
+It records each value's line number for error messages.
 """
 
 from __future__ import annotations

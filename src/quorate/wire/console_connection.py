@@ -1,6 +1,6 @@
-"""Pass a browser's address from the daemon to the console, in the name of the connecting socket.
+"""Pass a browser's IP address from the daemon, which proxies the connection, to the web console.
 
-The console reads it with getpeername(2). The names are in the abstract namespace, so they need no file.
+The daemon encodes the address in the abstract name of its Unix socket. The console reads the name with getpeername(2).
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ def browser_socket_name(address: str, port: int, number: int) -> str:
 def bind_session_to_address(cookie: str, address: str) -> str:
     """Return the key by which the daemon identifies a browser session: the cookie and the client address.
 
-    Browsers send a cookie to every port of a host, so another program on a node could obtain it. Binding it to the
-    address makes it valid only from the machine where the user signed in.
+    Browsers send a cookie to every port of a host, so another program on a node could steal the cookie. With the
+    address in the key, the cookie works only from the machine where the user signed in.
     """
     return f"{cookie}@{address}"
 

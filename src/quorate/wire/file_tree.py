@@ -1,8 +1,8 @@
 """Serialize a directory tree as deterministic, compressed JSON, and parse it again.
 
-The same limits apply in both directions, so every saved tree can be restored. They are checked before the JSON is
-decoded, because many small files take much memory. A tree with entries outside its root or below a symlink is rejected,
-because root would write there.
+Saving and parsing enforce the same size limits, so every saved tree can be restored. The limits are checked before
+decoding, to bound memory use. Entries outside the tree or below a symlink are rejected, because restoring them as root
+could overwrite any file.
 """
 
 from __future__ import annotations

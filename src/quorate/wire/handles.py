@@ -1,14 +1,14 @@
-"""The protocol with which a resource host registers its handles with the sentinel (design §2).
+"""The protocol that tells a node's supervisor process (the sentinel) what to stop if the lease expires.
 
-A *handle* is a process, address, systemd unit or file system that the sentinel can kill or remove without the host.
-Messages are JSON lines on the sentinel's Unix stream socket. The host sends `Register` or `Release`, both idempotent,
-and gets one `Answer` with the same `request_id`. It starts a process or adds an address only after the sentinel has
-granted it, and sends `Release` only after the process has exited or the address is removed.
+A *handle* identifies a resource's process, address, systemd unit or file system (design §2). The resource host, the
+process that runs resource types, sends `Register` before starting such an object, and waits for permission. It sends
+`Release` once the object is gone. Both are idempotent, and get one `Answer` with the same `request_id`. Messages are
+JSON lines on a Unix stream socket.
 
-A handle's process is the init process of a sandbox, so SIGKILL to it kills the whole sandbox. `start_time_ticks` (field
-22 of /proc/<pid>/stat) guards against PID reuse: open a pidfd, compare the start time, then signal through the pidfd.
+A process handle names the init process of a PID namespace, so SIGKILL kills the whole namespace. To guard against PID
+reuse, open a pidfd, compare `start_time_ticks` (field 22 of /proc/<pid>/stat), then signal through the pidfd.
 
-Standard library only: the sentinel loads this module.
+The sentinel loads this module, so use only the standard library.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ MAX_LINE_BYTES: Final = 4096
 
 @dataclass(frozen=True, slots=True)
 class ProcessHandle:
-    """Identifies a resource's PID namespace by its init process, so that the sentinel can kill all its processes."""
+    """Identifies a resource's PID namespace by its init process, which is killed if the node's lease expires."""
 
     pid: int
     start_time_ticks: int
@@ -31,14 +31,14 @@ class ProcessHandle:
 
 @dataclass(frozen=True, slots=True)
 class CgroupHandle:
-    """Identifies the cgroup that holds a resource's processes, by its directory, so that the sentinel can kill them."""
+    """Identifies the cgroup of a resource's processes, which are killed if the node's lease expires."""
 
     folder: str
 
 
 @dataclass(frozen=True, slots=True)
 class AddressHandle:
-    """An IP address of a resource on a network interface, which the sentinel can delete."""
+    """Identifies a resource's IP address on an interface. The address is removed if the node's lease expires."""
 
     interface_index: int
     address: str
@@ -47,7 +47,7 @@ class AddressHandle:
 
 @dataclass(frozen=True, slots=True)
 class UnitHandle:
-    """Identifies a resource's systemd unit and its cgroup, so that the sentinel can kill it and block restarts."""
+    """Identifies a resource's systemd unit, which is killed and kept from restarting if the lease expires."""
 
     unit: str
     control_group: str
@@ -57,9 +57,9 @@ class UnitHandle:
 
 @dataclass(frozen=True, slots=True)
 class FileSystemHandle:
-    """A file system on a block device. The sentinel can stop all writes to it.
+    """Identifies a file system on a block device, to which all writes are blocked if the lease expires.
 
-    `device` is the path of the device, and `number` its number, as in `os.stat_result.st_rdev`.
+    `device` is the path of the device, and `number` is its `st_rdev`.
     """
 
     device: str
@@ -68,21 +68,21 @@ class FileSystemHandle:
 
 @dataclass(frozen=True, slots=True)
 class NetworkFileSystemHandle:
-    """A network file system with a source such as server:/folder, which the sentinel can unmount by force."""
+    """Identifies a network mount, such as server:/export, which is force-unmounted if the lease expires."""
 
     source: str
 
 
 @dataclass(frozen=True, slots=True)
 class ReplicatedDiskHandle:
-    """The DRBD device with this minor number, which the sentinel can disconnect and detach."""
+    """Identifies a DRBD device, which is disconnected and detached if the node's lease expires."""
 
     minor: int
 
 
 @dataclass(frozen=True, slots=True)
 class OtherHandle:
-    """Marks any other change that a resource has made to its node, such as routes. Only its type's code can undo it."""
+    """Records that a resource has changed the node in a way that only its own code can undo, e.g. added routes."""
 
     resource: str
 
@@ -101,7 +101,7 @@ Handle = (
 
 @dataclass(frozen=True, slots=True)
 class Register:
-    """Asks the sentinel for permission to start a process or add an address, and registers it for cleanup."""
+    """Asks the node's supervisor to permit a process or address, and to stop it if the lease expires."""
 
     request_id: int
     host: str
@@ -111,7 +111,7 @@ class Register:
 
 @dataclass(frozen=True, slots=True)
 class Release:
-    """Tells the sentinel that a registered process has exited, or that a registered address was removed."""
+    """Tells the node's supervisor that a registered process has exited, or a registered address was removed."""
 
     request_id: int
     host: str
@@ -121,7 +121,7 @@ class Release:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """The sentinel's response to `Register` or `Release`. If not `granted`, `detail` says why (no lease, say)."""
+    """The response to `Register` or `Release`. If not `granted`, `detail` gives the reason, such as no lease."""
 
     request_id: int
     granted: bool
@@ -136,7 +136,7 @@ class BadHandleMessage(Exception):
 
 
 def holding_to_json(holding: Handle) -> dict[str, object]:
-    """Serialize the handle of a process, address or other OS object as JSON, for messages and the sentinel's files."""
+    """Convert a handle, which identifies a resource's process, address or other OS object, to a JSON object."""
     match holding:
         case ProcessHandle():
             return {"kind": "process", **asdict(holding)}

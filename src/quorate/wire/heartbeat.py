@@ -1,8 +1,8 @@
 """Encode heartbeats as authenticated datagrams, and verify and decode them (design §4).
 
 A datagram consists of a version, a MAC (16-byte keyed BLAKE2s, RFC 7693), and the JSON message that the MAC covers.
-`core.network.sessions` decides whether a datagram is fresh and proves that its sender is alive. Standard library only:
-the sentinel loads this module.
+Replay protection is in `core.network.sessions`. The node's supervisor process (the sentinel) loads this module, so use
+only the standard library.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class BadDatagram(Exception):
 
 
 def encode_frame(frame: Frame, key: bytes, size: int = 0) -> bytes:
-    """Encode a frame as an authenticated datagram. A large one is padded with spaces to `size` bytes."""
+    """Encode a frame as an authenticated datagram. With `frame.large`, pad it to `size` bytes to test the MTU."""
     envelope = frame.envelope
     head = (
         f"[{envelope.session},{envelope.to_session},{envelope.counter},{envelope.echo_sent_at!r},"

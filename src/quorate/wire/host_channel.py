@@ -1,15 +1,15 @@
-"""The protocol between the daemon and a resource host.
+"""The protocol between the daemon and a resource host, the process that runs the code of resource types.
 
 The daemon sends `ResourceHostCommand`s, and the host sends `ResourceHostReport`s. Each message is JSON, tagged by the
-field `kind`, after a 4-byte big-endian length. A `Decoder` parses the stream.
+field `kind`, after a 4-byte big-endian length.
 
-The host listens on `<run>/hosts/<name>.sock`, and the daemon connects. Every connection starts with the host's
-`InventoryReport`, so that a restarted daemon can adopt the running resources. Several connections may coexist, such as
-those of an exiting daemon and its successor. `StateReport`, `CommandRefused` and `LogRecord` go to all of them. A
-`ControlResponse` goes only to the one that sent the `ControlRequest`.
+The host listens on `<run>/hosts/<name>.sock`, and the daemon connects. The host first sends an `InventoryReport`, so
+that a restarted daemon learns which resources are running. An exiting daemon and its successor may both be connected.
+`StateReport`, `CommandRefused` and `LogRecord` go to every connection. A `ControlResponse` goes only to the connection
+that sent the request.
 
-A command's `token` is a fencing token: the group's assignment number (design §5), which only increases. The host tracks
-the highest token per resource across all connections, and refuses lower ones.
+A command's `token` is a fencing token, which increases whenever the group is assigned to a node (design §5). The host
+refuses a token that is lower than the highest one it has seen for the resource, on any connection.
 """
 
 from __future__ import annotations
@@ -52,10 +52,10 @@ EXIT_USAGE: Final = 64
 
 
 class ReportedState(enum.Enum):
-    """The state of a resource, as its host reports it to the daemon (behaviours 03 §1).
+    """The state of a resource, as the process that runs it reports it to the daemon (behaviours 03 §1).
 
-    FAILED, CANNOT_HERE and CANNOT_ANYWHERE mean that a start has failed. CANNOT_HERE adds that a retry on this node
-    would fail too, and CANNOT_ANYWHERE says that of every node.
+    After a failed start, the state is FAILED if a retry may help, CANNOT_HERE if only another node may succeed, and
+    CANNOT_ANYWHERE if no node can.
     """
 
     OFFLINE = "offline"
@@ -159,7 +159,7 @@ class Open(_Message, frozen=True, tag="open"):
 
     @property
     def properties(self) -> Mapping[str, PropertyValue]:
-        """Return the private properties under their current names."""
+        """Return the type-specific properties, with names from older releases translated to the current names."""
         return with_current_names(self.type_name, self.stored_properties)
 
 
@@ -181,9 +181,9 @@ class Online(_Message, frozen=True, tag="online"):
 
 
 class Adoption(msgspec.Struct, frozen=True):
-    """An administrator's choice of the data that replaces all replicas.
+    """An administrator's decision to make one copy of the data authoritative, overwriting all replicas.
 
-    `sdk.replicated_type.Adoption` has the fields.
+    `sdk.replicated_type.Adoption` documents the fields.
     """
 
     number: int = 0
@@ -198,7 +198,7 @@ ReplicaAction = Literal["create", "adopt", "seal", "follow", "rebuild", "acknowl
 class ReplicaStep(_Message, frozen=True, tag="replica_step"):
     """Tells the resource host the next action for a local replica, such as follow or rebuild.
 
-    Supersedes earlier ones.
+    Each `ReplicaStep` supersedes the earlier ones for the same resource.
     """
 
     resource_id: str
@@ -235,7 +235,7 @@ class Terminate(_Message, frozen=True, tag="terminate"):
 
 
 class Close(_Message, frozen=True, tag="close"):
-    """Tells the resource host to unload a resource. Unless it is offline, it is terminated first."""
+    """Tells the resource host to unload a resource, terminating the resource first if it is not offline."""
 
     resource_id: str
     deleted: bool = False
@@ -252,9 +252,9 @@ class ControlRequest(_Message, frozen=True, tag="control"):
 
 
 class FindRunningResource(_Message, frozen=True, tag="search"):
-    """Tells the resource host to probe, with its OCF agent, a resource that should be offline here (decision 0208).
+    """Asks the resource host whether an OCF resource that should be offline here is running (decision 0208).
 
-    The body of the `ControlResponse` says what still runs afterwards, or is None if the host cannot call the agent now.
+    The body of the `ControlResponse` describes what is still running, or is None if the agent cannot be called now.
     """
 
     request_id: int
@@ -266,7 +266,7 @@ class FindRunningResource(_Message, frozen=True, tag="search"):
 
 
 class Prepare(_Message, frozen=True, tag="prepare"):
-    """Tells the resource host that a resource may soon come online on this node, so that its start can be quicker."""
+    """Tells the resource host to prepare a resource that may soon start here, to speed up the start."""
 
     resource_id: str
 
@@ -276,9 +276,9 @@ class InventoryRequest(_Message, frozen=True, tag="inventory"):
 
 
 class ClusterResponse(_Message, frozen=True, tag="request_answer"):
-    """The daemon's response to a program's request that the resource host has forwarded (`RequestToCluster`).
+    """The daemon's response to an API request from a resource's program (`RequestToCluster`).
 
-    `response` is None if the host should retry soon, with the current fencing token.
+    If `response` is None, the resource host should soon resend the request with the current fencing token.
     """
 
     request_id: str
@@ -303,9 +303,8 @@ ResourceHostCommand = (
 class StateReport(_Message, frozen=True, tag="state"):
     """Reports the state of one resource to the daemon, on every change and on progress.
 
-    `since_boot_s` is when the state began, in seconds since boot. `checkpoint` increases with each sign of progress in
-    a pending state. ONLINE with an EMBEDDED `failure` means that the resource still runs, but a part inside it has
-    failed.
+    `since_boot_s` is when the state began, in seconds since boot. `checkpoint` counts progress reports during a start
+    or stop. ONLINE with an EMBEDDED `failure` means that the resource still runs, but a part of it has failed.
     """
 
     resource_id: str
@@ -374,10 +373,10 @@ class ControlResponse(_Message, frozen=True, tag="control_answer"):
 
 
 class InventoryReport(_Message, frozen=True, tag="inventory_report"):
-    """Reports the states of all resources in a resource host.
+    """Reports the states of all resources that a resource host process has loaded.
 
-    An InventoryReport is the first message of every connection. `highest_tokens` also has the tokens of resources that
-    were closed.
+    This is the first message on every connection. `highest_tokens` maps each resource to the highest fencing token
+    seen, even if the resource has been unloaded since.
     """
 
     host: str
@@ -412,8 +411,8 @@ class LogRecord(_Message, frozen=True, tag="log_record"):
 class RequestToCluster(_Message, frozen=True, tag="request_to_cluster"):
     """Forwards an API request from one of a resource's programs to the daemon.
 
-    The host resends it on a new connection if the old one closes without a response. So the daemon may get a request
-    that its predecessor has already executed, with the same globally unique ID.
+    If the connection closes without a response, the request is resent with the same globally unique ID. So a restarted
+    daemon may get a request that was already executed.
     """
 
     request_id: str

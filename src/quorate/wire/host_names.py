@@ -1,6 +1,6 @@
-"""Name prefixes of resource host processes, which tell the daemon and the sentinel what runs in a host.
+"""Name prefixes of resource hosts, the processes that run resource types. A prefix shows a host's purpose.
 
-Standard library only: the sentinel loads this module.
+The node's supervisor process (the sentinel) loads this module, so use only the standard library.
 """
 
 from __future__ import annotations

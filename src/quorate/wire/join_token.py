@@ -1,8 +1,8 @@
 """Encode and decode join tokens, with which a new node finds and joins its cluster (design §8).
 
-A token is a base32 string of a version, endpoints, the node CA's fingerprint, a 128-bit secret, the expiry time and a
-checksum. The checksum only detects typos. Whether a token is valid is recorded in the cluster database, which stores
-only the hash of the secret.
+A token is a base32 string of a version, API endpoints, the CA's fingerprint, a 128-bit secret, the expiry time and a
+checksum. The checksum only detects typos. A token is validated against the cluster database, which stores the hash of
+the secret.
 """
 
 from __future__ import annotations

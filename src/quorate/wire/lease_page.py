@@ -1,11 +1,11 @@
-"""The shared memory page in which the sentinel publishes the lease to resource hosts (design §2(a)).
+"""The shared memory page that publishes the node's lease to the processes that run resources (design §2(a)).
 
-The page is double-buffered: each of its two slots has a sequence number, a `Lease` and an XOR checksum. The writer
-overwrites the older slot, and a reader uses the newest slot with a valid checksum. So readers never block, and still
-see the previous value if the writer is killed midway.
+The page has two slots, each with a sequence number, a `Lease` and an XOR checksum. The writer overwrites the older
+slot, and a reader uses the newest slot with a valid checksum. So readers never block, and still see the previous value
+if the writer is killed midway.
 
-The file is never replaced, so readers can keep their mappings when the sentinel restarts. Standard library only: the
-sentinel loads this module.
+The writer is the sentinel, the node's supervisor process, so use only the standard library here. The file is never
+replaced, so readers can keep their mappings when the sentinel restarts.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ _SALT: Final = 0x51554F5241544531  # an all-zero slot must not look valid
 
 
 class BadLeasePage(Exception):
-    """Raised if the file is not a lease page of this version. Only the sentinel can repair it."""
+    """Raised if the shared memory file for the node's lease is too short, or has the wrong format or version."""
 
 
 @dataclass(frozen=True, slots=True)
 class Lease:
-    """This node's lease as the sentinel last wrote it: the incarnation, and the expiry in seconds since boot."""
+    """This node's lease to run resources. `lease_until_s` is the expiry time, in seconds since boot."""
 
     incarnation_hash: int
     lease_until_s: float
@@ -59,7 +59,7 @@ NO_LEASE: Final = Lease(0, 0.0)
 
 
 def incarnation_hash(incarnation: str) -> int:
-    """Hash an incarnation to the 64-bit number that the lease page stores."""
+    """Hash an incarnation, the ID of one period of a node's cluster membership, to a 64-bit number."""
     # FNV-1a is enough to distinguish the incarnations of one node. A hash library would cost the sentinel megabytes.
     value = 0xCBF29CE484222325
     for byte in incarnation.encode():
@@ -70,7 +70,7 @@ def incarnation_hash(incarnation: str) -> int:
 def address_lifetime_s(lease_left_s: float) -> float:
     """Return the kernel lifetime to set on a virtual IP: the remaining lease plus a grace period.
 
-    The address must survive a stall of the machine that ends within the lease.
+    The address must not expire if the machine stalls, but resumes while its lease is still valid.
     """
     return ADDRESS_GRACE_PERIOD_S + lease_left_s
 
@@ -104,7 +104,7 @@ def _kept_path(page: Path) -> Path:
 
 
 class LeaseWriter:
-    """Writes the lease to the lease page. There must never be two writers for the same file."""
+    """Writes the node's lease to a shared memory page. There must never be two writers for the same file."""
 
     def __init__(self, path: Path) -> None:
         """Open or create the lease page. A previous writer's value stays readable until the first `write`."""
@@ -129,7 +129,7 @@ class LeaseWriter:
         self._write(Lease(incarnation_hash, lease_until_s, freezing_s, stop_timeout_s, self._lease.suspended_s))
 
     def record_suspension(self, frozen_s: float, kept: Iterable[str]) -> None:
-        """Publish how long the resource hosts were frozen without a lease, and which resources resume.
+        """Publish how long resources were frozen while the node had no lease, and which ones resume (`kept`).
 
         Raises OSError.
         """
@@ -148,7 +148,7 @@ class LeaseWriter:
 
 
 class LeaseReader:
-    """Reads the lease from the lease page. Reading takes about a microsecond, so it can be done before every action."""
+    """Reads the node's lease from shared memory. A read takes about 1 µs, so it can precede every action."""
 
     def __init__(self, path: Path) -> None:
         """Map the lease page into memory. Raises FileNotFoundError and BadLeasePage."""

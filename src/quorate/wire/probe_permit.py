@@ -1,11 +1,10 @@
-"""Let a machine without the heartbeat key test whether its packets reach a node's heartbeat port.
+"""Let a joining machine, which has no heartbeat key yet, test whether it can reach a node's heartbeat port.
 
-A node issues a permit to a machine that wants to join: a nonce with a MAC under the heartbeat key. The machine sends
-the permit followed by a payload, and the sentinel echoes only the payload. A reply is shorter than its request and is
-never a valid request, which rules out amplification attacks and loops. Rotating the heartbeat keys invalidates the
-permit.
+The node issues a *permit*: a nonce and its MAC under the heartbeat key. The machine sends the permit and a payload, and
+the node echoes only the payload. A reply is shorter than its request and is never a valid request, which rules out
+amplification attacks and loops. Rotating the heartbeat keys invalidates the permit.
 
-Standard library only: the sentinel loads this module.
+The node's supervisor process (the sentinel) loads this module, so use only the standard library.
 """
 
 from __future__ import annotations

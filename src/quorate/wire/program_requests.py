@@ -1,7 +1,7 @@
 """Requests from a resource's programs to the cluster, and their responses.
 
-Programs send them as HTTP over their resource's socket (`resource_host.facilities.program_socket`). The resource host
-serves some itself, and forwards the others to the daemon (`wire.host_channel`).
+Programs send HTTP requests to their resource's socket (`resource_host.facilities.program_socket`). The process that
+manages the resource answers some requests, and forwards the rest to the daemon (`wire.host_channel`).
 """
 
 from __future__ import annotations

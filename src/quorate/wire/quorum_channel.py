@@ -1,8 +1,8 @@
-"""The protocol between the daemon and the storage process, which controls the quorum storage.
+"""The protocol between the daemon and the storage process, which runs an etcd member on shared storage.
 
 Messages are JSON lines. The storage process listens, and the daemon connects. Each `StorageOrder` is the complete
-desired state, so the process follows only the latest one, even after its sender has exited. It reports its status on
-connecting and on every change.
+desired state, and stays in force until the next order, even if the daemon exits. The storage process reports its status
+on each new connection and on every change.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ DATA_DIRECTORY_PLACEHOLDER: Final = "{data}"
 
 
 class StorageOrder(Value, frozen=True, kw_only=True, omit_defaults=False):
-    """The daemon's command to the quorum storage process: the desired state of the storage and its etcd member."""
+    """The desired state of the shared quorum storage and of the etcd member on it, as sent by the daemon."""
 
     mode: Literal["hold", "stay", "release"]
     kind: Literal["directory", "block_device"]
@@ -44,7 +44,7 @@ class StorageOrder(Value, frozen=True, kw_only=True, omit_defaults=False):
 
 
 class StorageProcessStatus(Value, frozen=True, kw_only=True, omit_defaults=False):
-    """Reports the status of the storage process and the quorum storage to the daemon."""
+    """Tells the daemon whether this node controls the shared quorum storage and runs the etcd member on it."""
 
     controls_storage: bool = False
     runs: bool = False

@@ -1,8 +1,8 @@
-"""The JSON-lines protocol between a node's daemon and its sentinel.
+"""The JSON-lines protocol between a node's daemon and its sentinel, the supervisor that enforces the lease.
 
-The sentinel listens, and the daemon connects. The sentinel's first message is a `Report`, so that a restarted daemon
-learns the state that its predecessor left (design §2). `core.authority.messages` defines further messages. Standard
-library only: the sentinel loads this module.
+The sentinel listens, and the daemon connects. The sentinel first sends a `Report`, so that a restarted daemon learns
+the current state (design §2). `core.authority.messages` defines further messages. The sentinel loads this module, so
+use only the standard library.
 """
 
 from __future__ import annotations
@@ -25,15 +25,15 @@ MAX_LINE_BYTES: Final = 1 << 20
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """The daemon's keepalive to the sentinel, which shows that it is not hung."""
+    """A keepalive that tells the node's supervisor (the sentinel) that the daemon is not hung."""
 
 
 @dataclass(frozen=True, slots=True)
 class Peers:
-    """Tells the sentinel each node's address on each network, and its network-independent (fabric) address.
+    """Tells the sentinel, which sends the heartbeats, the addresses of all nodes.
 
-    `metrics` has each network's metric by name, which determines the order of use. When a path is lost, the sentinel
-    reports its last `history_length` heartbeats.
+    `addresses` has one address per node and network, and `fabric` one network-independent address per node. `metrics`
+    ranks the networks. When a path is lost, the sentinel reports the last `history_length` heartbeats on that path.
     """
 
     addresses: dict[int, dict[str, str]]
@@ -44,7 +44,7 @@ class Peers:
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """Tells the sentinel the heartbeat timings. The lease duration is sent separately, in `Order` messages.
+    """Tells the sentinel, which sends the heartbeats, their timings. The lease duration is sent in `Order`.
 
     `timings` apply within a subnet. `peers` has each node's heartbeat interval and failure detection timeout, in
     milliseconds.
@@ -68,9 +68,9 @@ class Paths:
 
 @dataclass(frozen=True, slots=True)
 class MemberProgress:
-    """Tells the sentinel the last log entry of this node's etcd member.
+    """Tells the sentinel (the node's supervisor) the Raft log position of the local etcd member.
 
-    Heartbeats carry it to the other nodes, which remember it.
+    The sentinel sends the position to the other nodes in its heartbeats.
     """
 
     log: RaftLogPosition | None
@@ -82,7 +82,7 @@ class MemberProgress:
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatKeys:
-    """Tells the sentinel that the heartbeat key file has changed."""
+    """Tells the sentinel, which sends the heartbeats, that the heartbeat key file has changed."""
 
 
 QUORUM_STORAGE_PROCESS: Final = "quorum"
@@ -91,7 +91,7 @@ QUORUM_STORAGE_PROCESS: Final = "quorum"
 
 @dataclass(frozen=True, slots=True)
 class RunProcess:
-    """Tells the sentinel to keep a process, such as etcd, running with this command line."""
+    """Tells the node's supervisor (the sentinel) to keep a process, such as etcd, running with this argv."""
 
     name: str
     argv: tuple[str, ...]
@@ -99,38 +99,38 @@ class RunProcess:
 
 @dataclass(frozen=True, slots=True)
 class RunHost:
-    """Tells the sentinel to start and supervise an additional resource host process with this name."""
+    """Tells the node's supervisor to start another resource host: a process that runs resource types."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class RunConsole:
-    """Tells the sentinel to keep the web console running, because a browser needs it."""
+    """Tells the node's supervisor (the sentinel) to keep the web console running, because a browser needs it."""
 
 
 @dataclass(frozen=True, slots=True)
 class EndProcess:
-    """Tells the sentinel to stop a process and not to restart it."""
+    """Tells the node's supervisor (the sentinel) to stop a process and not to restart it."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class RestartProcess:
-    """Tells the sentinel to kill a process, if it runs, and to restart it immediately."""
+    """Tells the node's supervisor (the sentinel) to kill a process, if running, and restart it immediately."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class CopyState:
-    """Tells the sentinel to dump its state to a file, so that another release can test reading it."""
+    """Tells the node's supervisor to dump its state before an upgrade, so the new release can test loading it."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReplaceProgram:
-    """Tells the sentinel to re-exec itself as another release, and then to restart the daemon."""
+    """Tells the node's supervisor to re-exec itself as another Quorate release, and then restart the daemon."""
 
     python: str
     """Path of that release's Python interpreter."""
@@ -140,14 +140,14 @@ class ReplaceProgram:
 
 @dataclass(frozen=True, slots=True)
 class StateCopied:
-    """The sentinel's response during an in-place upgrade: `problem` says why its state dump or re-exec failed."""
+    """The node supervisor's reply during an upgrade. `problem` is set if its state dump or re-exec failed."""
 
     problem: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class CarryOutDrill:
-    """Tells the sentinel to inject a failure for a drill (decision 0189).
+    """Tells the node's supervisor (the sentinel) to inject a failure, to test failover (decision 0189).
 
     `crash` kills a resource's processes, `kill` kills the whole node, and `isolate` blocks all traffic from and to the
     other nodes for `duration_ms`.
@@ -160,11 +160,11 @@ class CarryOutDrill:
 
 @dataclass(frozen=True, slots=True)
 class ServiceEnds:
-    """Tells the sentinel that the daemon is about to exit.
+    """Tells the node's supervisor (the sentinel) that the daemon is about to exit.
 
-    With `stop_node`, the node has left the cluster, and the sentinel stops the remaining processes and exits. With
-    `archive_state`, the machine is no longer a node, and its state directory is renamed with this suffix. With
-    `restart`, the sentinel exits with the status that requests a restart of the node.
+    `stop_node` means that the node has left the cluster, so the sentinel stops all processes and exits. `archive_state`
+    is a suffix with which to rename the state directory, if the machine is no longer a node. `restart` makes the
+    sentinel exit with the status that asks systemd for a restart.
     """
 
     stop_node: bool
@@ -226,7 +226,7 @@ class _Frozen(Protocol):
 def _fields(part: _Frozen) -> dict[str, object]:
     """Return the fields of a frozen dataclass by name, without copying their values.
 
-    `dataclasses.asdict` deep-copies, which took a fifth of the sentinel's CPU time.
+    `dataclasses.asdict` is not used, because its deep copies took a fifth of this process's CPU time.
     """
     fields = {name: getattr(part, name) for name in part.__slots__}
     if isinstance(part, Report):

@@ -1,1 +1,1 @@
-"""The etcd implementation of the `Store` port."""
+"""The etcd implementation of the `Store` interface to the cluster database."""

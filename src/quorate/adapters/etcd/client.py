@@ -1,11 +1,10 @@
 """A client for the etcd v3 API, with one typed method for each RPC that Quorate uses.
 
-The caller supplies the endpoints, the local member first. A failed endpoint is tried last for a while. Idempotent calls
-are retried on all endpoints in turn until the timeout. Other calls try each endpoint at most once, and fail over to the
-next only if the error proves that nothing was executed (`errors`).
+Idempotent calls are retried on all endpoints in turn until their timeout. Any other call moves to the next endpoint
+only if the error proves that etcd did not execute the request (see `errors`).
 
-Every request except `status` has the `hasleader` header, so a member without a leader rejects it immediately. Otherwise
-the member would queue the request until a leader is elected, and execute it late.
+Every request except `status` has the `hasleader` header, so that an etcd member without a leader rejects the request
+immediately. Otherwise the member would queue the request until a leader is elected, and execute it late.
 """
 
 from __future__ import annotations
@@ -78,14 +77,10 @@ MAX_INLINE_DECODE_BYTES = 1 << 20
 
 
 class EtcdClient:
-    """Sends requests to the members of one etcd cluster.
+    """Sends requests to the members of one etcd cluster. Any request may raise EtcdError.
 
-    Call `aclose` after use, or use the client as an async context manager. `endpoints` are URLs, the preferred one
-    first. `tls` holds this node's certificate and the trusted CA, and is required for https. Unless stated otherwise,
-    every method may raise any EtcdError.
-
-    `connect_s` is the `connect_limit_s` of the cluster's profile. The other latency-dependent timeouts are derived from
-    it.
+    `endpoints` are URLs, the preferred one first. `tls` is required for https. `connect_s` is the connect timeout, from
+    which the other network timeouts are derived. Call `aclose` after use, or use `async with`.
     """
 
     def __init__(
@@ -121,12 +116,12 @@ class EtcdClient:
 
     @property
     def short_timeout_s(self) -> float:
-        """Timeout for a small request on a new connection. A failed endpoint is deprioritized for as long."""
+        """The timeout for a small request, including the time to connect, in seconds."""
         return 4 * self._connections.connect_s
 
     @property
     def _attempt_s(self) -> float:
-        """Timeout per attempt of an idempotent call. It outlasts an etcd leader election, to avoid a switch."""
+        """The timeout for one attempt of an idempotent call. It is longer than an etcd leader election."""
         return 1.6 * self._connections.connect_s
 
     @property
@@ -155,10 +150,10 @@ class EtcdClient:
         return tuple(sorted(self._endpoints, key=sort_key))
 
     def set_endpoints(self, endpoints: Sequence[str], suspect: Iterable[str] = ()) -> None:
-        """Replace the list of endpoints, the preferred one first. Requests in flight are unaffected.
+        """Replace the endpoints with a new list, the preferred one first.
 
-        `suspect` lists the endpoints of nodes whose heartbeats are missing. Watches on them are aborted, and they are
-        tried last of all: an unreachable machine uses up a request's whole timeout.
+        `suspect` lists the endpoints of nodes whose heartbeats are missing. These endpoints are tried last, because a
+        request to an unreachable machine uses up its whole timeout. Watches on these endpoints are aborted.
         """
         self._endpoints = tuple(endpoint.rstrip("/") for endpoint in endpoints)
         self._suspect = frozenset(endpoint.rstrip("/") for endpoint in suspect)
@@ -179,9 +174,9 @@ class EtcdClient:
     async def txn(
         self, request: TxnRequest, *, timeout_s: float, repeatable: bool, attempt_s: float = 0.0
     ) -> TxnResponse:
-        """Execute an etcd transaction. Set `repeatable` if it is safe to retry.
+        """Execute an etcd transaction. Set `repeatable` if the transaction is safe to retry.
 
-        Each attempt then gets only part of `timeout_s`; `attempt_s` can extend that part.
+        `timeout_s` covers all attempts. `attempt_s` raises the timeout of a single attempt above its default.
         """
         return await self._request(
             "KV/Txn", request, TxnResponse, timeout_s=timeout_s, repeatable=repeatable, attempt_s=attempt_s
@@ -199,11 +194,10 @@ class EtcdClient:
     async def watch(
         self, endpoint: str, create: WatchCreateRequest, *, idle_timeout_s: float
     ) -> AsyncGenerator[WatchResponse]:
-        """Yield the responses of one watch on one endpoint.
+        """Yield the responses of one watch on one endpoint, until the stream fails with an EtcdError.
 
-        The end of the stream is always an error. Raises NoResponse after `idle_timeout_s` without a message, so the
-        watch must request more frequent progress notifications. Also raises NoResponse as soon as the endpoint becomes
-        suspect, because heartbeats detect a lost node earlier.
+        Raises NoResponse after `idle_timeout_s` without a message, so `create` must request progress notifications.
+        Also raises NoResponse as soon as `set_endpoints` reports that the endpoint's node is missing heartbeats.
         """
         connections = self._connections
         connection, content = await connections.acquire(endpoint), bytearray()
@@ -262,9 +256,8 @@ class EtcdClient:
     async def members(self, *, timeout_s: float = ADMIN_CALL_TIMEOUT_S) -> tuple[Member, ...]:
         """Return all etcd members, including every membership change acknowledged before this call.
 
-        An endpoint lists only the changes that it has applied, so its list may be stale (etcd before 3.5 has no
-        linearizable list). Therefore it first executes a no-op transaction, which proves that it has caught up. With a
-        CORRUPT alarm etcd executes no transactions, and its membership does not change.
+        etcd before 3.5 has no linearizable member list. So this method first runs a no-op transaction on the endpoint,
+        which proves that the endpoint has caught up.
         """
         deadline = asyncio.get_running_loop().time() + timeout_s
         last: EtcdError = NotSent("no etcd member is known")

@@ -116,7 +116,7 @@ class ConnectionPool:
             self._keep_if_free(endpoint, opening.result())
 
     def release(self, endpoint: str, connection: Connection) -> None:
-        """Return a connection to the pool. Close it unless its request is done or only awaits the response."""
+        """Return a connection to the pool, or close the connection if it cannot be reused."""
         self._used.discard(connection)
         if connection.awaits_response and not self._is_closed:
             timer = asyncio.get_running_loop().call_later(LATE_RESPONSE_GRACE_S, self._end_wait, connection)

@@ -1,8 +1,7 @@
-"""Errors of etcd calls, and which of them prove that the request was not executed.
+"""The exceptions of etcd calls. Only some of them prove that etcd did not execute the request.
 
-`NOT_EXECUTED_MESSAGES` is derived from the transaction code of etcd 3.4 to 3.6. Once etcd has handed a proposal to
-Raft, no error proves anything: the proposal may still commit long after the response. This applies to "request timed
-out" in all its forms, "leader changed", "server stopped", "request cancelled" and a closed connection inside etcd.
+Once etcd has proposed a request to Raft, the request may still commit long after an error such as "request timed out"
+or "leader changed". `NOT_EXECUTED_MESSAGES` lists the errors that prove non-execution in etcd 3.4 to 3.6.
 """
 
 from __future__ import annotations

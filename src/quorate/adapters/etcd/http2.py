@@ -64,7 +64,7 @@ class Connection(asyncio.Protocol):
 
     @classmethod
     async def open(cls, host: str, port: int, tls: ssl.SSLContext | None, reached: asyncio.Event) -> Connection:
-        """Connect to a server, and set `reached` between the TCP and TLS handshakes. Raises OSError.
+        """Connect to a server. Set the event `reached` as soon as TCP is connected. Raises OSError.
 
         With `tls`, the server's certificate must match `host`, and `tls` must offer h2 by ALPN.
         """
@@ -91,7 +91,7 @@ class Connection(asyncio.Protocol):
         self._fail("the connection was closed")
 
     def send(self, headers: Headers, content: bytes, *, more: bool = False) -> None:
-        """Send a request. With `more`, leave the stream open, because closing it would end a watch."""
+        """Send a request. With `more`, keep the request stream open, as an etcd watch requires."""
         if self._content and self._transport is not None:  # a late response was never read
             self._transport.resume_reading()
         self._stream = self._http.get_next_available_stream_id()

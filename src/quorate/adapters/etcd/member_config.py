@@ -1,7 +1,6 @@
-"""The binary, settings and command line of an etcd member. The sentinel starts and stops the process.
+"""Find the etcd binary, and build the command line of an etcd member.
 
-Nobody configures etcd by hand. `etcd_argv` sets every flag that Quorate depends on, because a default that changes
-between releases could break Quorate's guarantees. etcd 3.7 renames three of them.
+`etcd_argv` explicitly sets every flag that Quorate depends on, because etcd's defaults can change between releases.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ BACKEND_BATCH_INTERVAL_MS = 500
 
 
 class MemberTls(LocalValue):
-    """Paths of a member's certificate, key and CA. One CA signs clients and peers, and TLS is mutual."""
+    """The paths of an etcd member's certificate, key and CA, for mutual TLS with both clients and peers."""
 
     certificate: Path
     key: Path

@@ -1,7 +1,7 @@
-"""The messages of etcd's API as typed values.
+"""The protobuf messages of etcd's API, as Python classes.
 
-The fields have the names and numbers that etcd uses (`rpc.proto` and `kv.proto`), so that the documentation of etcd
-applies. Messages and fields that Quorate does not use are left out.
+Field names and numbers match etcd's `rpc.proto` and `kv.proto`. Messages and fields that Quorate does not use are
+omitted.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Query the peer port of an etcd member (with mutual TLS) for its liveness and its member list.
 
-The list is one member's view and may be stale, so decisions must not rely on it. A witness host without a running
-member responds on the same port with a `WitnessStatus`.
+The member list may be stale, so decisions must not rely on it. If the etcd member of a witness host is not running, the
+host itself responds on the peer port, with a `WitnessStatus`.
 """
 
 from __future__ import annotations
@@ -43,9 +43,9 @@ class PeerUnreachable(Exception):
 
 
 class PeerResponse(LocalValue):
-    """The result of probing an etcd peer port, served by a member or by a witness host that runs none.
+    """The response from an etcd peer port: from the etcd member, or from a witness host whose member is down.
 
-    `witness_message` is the witness host's status text. `certificate` is the peer's certificate in DER.
+    `witness_message` is the witness host's status text. `certificate` is the responder's certificate in DER.
     """
 
     runs: bool
@@ -57,9 +57,9 @@ class PeerResponse(LocalValue):
     """The members that `witness_message` refers to, or None if the witness host does not report them."""
 
     def lacks_data_of(self, member: str) -> bool:
-        """Return True if the witness host reports that it has no data directory for this etcd member.
+        """Return True if the witness host reports that it has no data directory for the etcd member `member`.
 
-        A response that lists only other members does not apply: it can predate this one.
+        A report about other members does not count, because the report may date from before `member` was added.
         """
         is_meant = bool(member) if self.members is None else member in self.members
         return self.witness_message == "lacks data" and is_meant
@@ -110,7 +110,7 @@ class PeerClient:
 
 
 def parse_peer_response(body: bytes) -> PeerResponse:
-    """Parse the `/version` response of an etcd member, or the `WitnessStatus` of a witness host without one."""
+    """Parse the reply to `/version`: etcd's version, or a witness host's status if its etcd is not running."""
     try:
         status = decode(body, WitnessStatus)
     except CorruptData:

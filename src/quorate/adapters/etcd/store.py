@@ -1,13 +1,11 @@
-"""The `Store` port, implemented with etcd.
+"""The `Store` interface to the cluster database, implemented with etcd.
 
-A commit is one etcd transaction (Txn), which reads the guarded keys if a guard fails. It is sent once, and to another
-endpoint only if the first provably executed nothing (`errors`). Otherwise it raises CommitOutcomeUnknown. A read is one
-Txn of range requests, retried until its timeout. Watches resume after a broken connection.
+A commit is one etcd transaction. It is retried on another endpoint only if etcd provably did not execute it. If the
+outcome is uncertain, the commit raises CommitOutcomeUnknown. Reads are retried until their timeout.
 
-Reads go through the Raft log. The cheaper ReadIndex could return stale values after a process pause or a leader change,
-in every release before 3.4.42, 3.5.28 and 3.6.9 (etcd issue 20418). A lease renewed by a stale read could give a group
-two owners (design §4 rule 3). So each read has a write in the branch that is never taken, which makes etcd propose it
-like a commit. It costs one log entry and does not change the revision.
+Reads go through the Raft log: each is a transaction with a dummy write in the branch that is never taken. etcd's
+cheaper ReadIndex can return stale values before 3.4.42, 3.5.28 and 3.6.9 (etcd issue 20418). A lease renewed by a stale
+read could give a group two owners (design §4 rule 3).
 """
 
 from __future__ import annotations
@@ -69,9 +67,9 @@ READ_ATTEMPT_TIMEOUT_RATIO = 0.4
 
 
 class EtcdStore:
-    """Implements the `Store` port with an etcd cluster. The caller closes the client.
+    """Implements the `Store` interface with an etcd cluster. The caller must close the etcd client.
 
-    `generation` identifies that cluster. It changes after a restore or a rebuild, which needs a new `EtcdStore`.
+    `generation` numbers the etcd cluster. A restore or rebuild starts a new generation, which needs a new `EtcdStore`.
     """
 
     def __init__(self, etcd_client: EtcdClient, *, generation: int = 1) -> None:
@@ -80,10 +78,9 @@ class EtcdStore:
         self._known_revision = 0
 
     def note_position(self, position: StorePosition) -> None:
-        """Record a revision that etcd is known to have reached, so that watches can detect that they lag.
+        """Record a revision that etcd is known to have reached, so that a lagging watch can be detected.
 
-        It may come from another node's heartbeat. Revisions from before or after a restore (other generations) are
-        ignored.
+        Revisions of another generation (the etcd cluster before or after a restore) are ignored.
         """
         if position.generation == self.generation:
             self._known_revision = max(self._known_revision, position.revision)
@@ -115,8 +112,8 @@ class EtcdStore:
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """Apply `writes` atomically if all `guards` hold, as one etcd transaction (see `Store.commit`).
 
-        StoreAlarm with NOSPACE does not prove that nothing was executed: etcd also reports it after executing the write
-        that exceeds its quota. But nothing is executed later, so a read reveals the outcome.
+        After StoreAlarm with NOSPACE, read the keys to learn the outcome: etcd reports this alarm even for the write
+        that it executed and that exceeded the quota.
         """
         request = TxnRequest(
             compare=tuple(_compare(guard) for guard in guards),
@@ -133,8 +130,7 @@ class EtcdStore:
     async def watch(self, prefix: str, *, after_revision: int) -> AsyncGenerator[WatchBatch]:
         """Yield the changes under `prefix` after a revision, reconnecting as needed (see `Store.watch`).
 
-        Raises RevisionCompacted even if only one revision could be missing. Raises StoreUnavailable if there is no
-        endpoint, which happens if the quorum resource is the only voter and no node runs it.
+        Raises RevisionCompacted if compaction may have removed a change, and StoreUnavailable if no endpoint is known.
         """
         watch_state = WatchState(
             prefix, generation=self.generation, after_revision=after_revision, max_lag_s=MAX_WATCH_LAG_S
@@ -155,10 +151,9 @@ class EtcdStore:
                 await asyncio.sleep(self._etcd_client.retry_pause_s)
 
     async def compact(self, revision: int) -> None:
-        """Compact the history up to `revision`.
+        """Compact etcd's history up to `revision`. Watches at an older revision then fail.
 
-        Watches that have not reached it fail with RevisionCompacted. Raises RevisionCompacted if it is already
-        compacted, and the errors of `commit`.
+        Raises RevisionCompacted if `revision` is already compacted. Can also raise the same errors as `commit`.
         """
         try:
             await self._etcd_client.compact(revision)

@@ -1,8 +1,7 @@
-"""Find the last Raft entry in the WAL files of a stopped etcd member.
+"""Find the last Raft entry in the WAL files (`member/wal`) of a stopped etcd member.
 
-The WAL is in `member/wal`. Each record has a length, a type and data (etcd's protobuf packages `walpb` and `raftpb`,
-unchanged from 3.0 to 3.6). Only three record types are read: metadata with the member ID, snapshots received from other
-members, and entries. WAL files are preallocated with zeros, so a zero length marks the end.
+Each record has a length, a type and protobuf data. The format is the same from etcd 3.0 to 3.6. Only metadata, snapshot
+and entry records are parsed. WAL files are preallocated with zeros, so a zero length marks the end.
 """
 
 from __future__ import annotations
@@ -59,8 +58,8 @@ def read_wal_end(data_dir: Path) -> RaftLogPosition | None:
 def has_wrong_member_id(end: RaftLogPosition | None, member: str) -> bool:
     """Return True if the WAL has no Raft entry and belongs to an etcd member ID other than `member` (hex).
 
-    Such a member never receives entries. A new member gets its ID from a peer, and a restarting peer lists removed
-    members while it replays its WAL.
+    This happens if a joining member got its ID from a peer with a stale member list. The joining member then never
+    receives entries.
     """
     return end is not None and end.member != member and not end.last_entry
 

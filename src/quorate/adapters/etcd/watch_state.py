@@ -1,19 +1,17 @@
-"""Track the revision of one watch, and turn its stream messages into batches.
+"""Track the revision of one etcd watch, and turn its stream messages into batches.
 
-A watch delivers every change exactly once and in order, and never splits a revision across batches. `store` opens the
-streams, feeds their messages to this module, and reconnects.
+Every change is delivered exactly once and in order, and no revision is split across batches. Events that were already
+delivered are dropped, and fragments are buffered until the last one arrives.
 
-Events at or below the watch's revision are dropped, because a member restored from a snapshot may repeat them.
-Fragments are buffered until the last one arrives.
+The watch advances to the revision of its last event, or of a progress notification. The header of an event message is
+ignored, because its revision may be ahead of events still to come.
 
-The header of an event message has the store's revision, which may be ahead of events still to come. So only the last
-event advances the watch. A progress notification is ordered with the events, and may advance it too.
+A new stream never starts at the first undelivered revision, because of two etcd behaviors:
 
-If the store has not changed since the watch's revision, a new stream starts "from now", which etcd serves without
-delay. It does not request the next revision by number, because newer etcd releases send no progress notifications to a
-watch that starts in the future. Otherwise the stream starts at the watch's revision, not after it: etcd before 3.4.36
-and 3.5.18 can lose a deletion at the start revision if the history is compacted up to it. Replaying a revision is
-harmless.
+- Newer releases send no progress notifications to a watch that starts at a future revision. So if the store has not
+  changed, the stream starts without a start revision.
+- Releases before 3.4.36 and 3.5.18 can lose a deletion at the start revision after a compaction. So if the store has
+  changed, the stream starts at the last delivered revision.
 """
 
 from __future__ import annotations
@@ -25,7 +23,7 @@ from quorate.ports.store import RevisionCompacted
 
 
 class WatchBroken(EtcdError):
-    """Raised if a watch must open a new stream: on another endpoint, unless `same_endpoint` is set."""
+    """Raised if a watch must reopen its stream. `same_endpoint` is True if the endpoint can be used again."""
 
     def __init__(self, reason: str, *, same_endpoint: bool = False) -> None:
         super().__init__(reason)
@@ -104,7 +102,7 @@ class WatchState:
 
 
 def encode_key(key: str) -> bytes:
-    """Encode a key for etcd. Foreign keys that are not valid UTF-8 round-trip unchanged."""
+    """Encode a key as UTF-8 with surrogateescape, so that keys that are not valid UTF-8 round-trip unchanged."""
     return key.encode("utf-8", "surrogateescape")
 
 

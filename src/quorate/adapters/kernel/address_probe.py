@@ -1,13 +1,10 @@
 """Detect IP address conflicts, and announce addresses, with ARP or NDP (RFC 5227, RFC 4861).
 
-A probe sends `PROBE_COUNT` packets spread over its timeout, and listens for machines that claim the address or also
-probe for it. RFC 5227 waits for seconds, which is too slow for a failover. So the timeout is configurable, and silence
-does not prove that the address is free. The lease proves that no other node has it.
+A probe waits much less than the seconds that RFC 5227 requires, to keep failover fast. So the lack of a reply does not
+prove that the address is free. It is the lease that prevents two nodes from using one address.
 
-The address guard does not filter packet sockets, so `announce` checks with its caller before every packet.
-
-Hundreds of addresses may come online together, and closing a packet socket takes 10 to 30 ms. So each interface has one
-shared socket for IPv4 and one for IPv6.
+Packet sockets bypass the nftables filter that blocks virtual IPs without a lease. So `announce` calls `may_announce`
+before every announcement. Sockets are shared per interface, because closing one takes 10 to 30 ms.
 """
 
 from __future__ import annotations
@@ -84,7 +81,7 @@ class AddressProber:
         may_announce: Callable[[], bool],
         times_s: tuple[float, ...] = ANNOUNCE_SCHEDULE_S,
     ) -> None:
-        """Announce the address at each of `times_s`, as long as `may_announce` returns True.
+        """Announce the address after each delay in `times_s`. Stop as soon as `may_announce` returns False.
 
         Raises OSError (no permission, no such interface, no link).
         """

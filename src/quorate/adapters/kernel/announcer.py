@@ -1,7 +1,7 @@
 """Announce IP addresses with gratuitous ARP or neighbor advertisements (RFC 5227, RFC 4861).
 
 One send-only packet socket serves all interfaces. It stays open, because closing a packet socket takes up to 30 ms.
-Standard library only: the sentinel loads this module.
+Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from quorate.adapters.kernel import arp, ndp
 
 
 class Announcer:
-    """Sends gratuitous ARP and neighbor advertisements. Does nothing if it may not open a packet socket."""
+    """Sends gratuitous ARP and neighbor advertisements. Does nothing without permission for packet sockets."""
 
     def __init__(self) -> None:
         self._socket: socket.socket | None = None

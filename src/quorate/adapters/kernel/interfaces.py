@@ -1,10 +1,9 @@
 """Read and change this node's IP addresses and network interfaces over raw netlink (rtnetlink(7)).
 
-One socket sends requests, and another receives notifications. Every change requests an ACK, which the kernel queues
-before `send` returns. The kernel removes an address when its lifetime expires. Adding it again extends the lifetime.
+Addresses are added with a lifetime, after which the kernel removes them. Adding an address again renews its lifetime.
 
-Standard library only: the sentinel loads this module to delete addresses, and a takeover must not wait for a 14 MB
-netlink library to load (decision 0005).
+Standard library only: the sentinel (the node's supervisor process) uses this module to delete addresses, and a failover
+must not wait for a 14 MB netlink library to load (decision 0005).
 """
 
 from __future__ import annotations
@@ -185,9 +184,9 @@ class NetworkChangeSocket:
         return self._socket.fileno()
 
     def read(self) -> None:
-        """Pass the pending notifications to `on_change`.
+        """Pass the pending netlink notifications to the `on_change` callback.
 
-        They are lost if the socket overflows. Health checks then detect the changes later.
+        Notifications are lost if the socket buffer overflows. Health checks then detect the changes later.
         """
         try:
             data = self._socket.recv(1 << 16)

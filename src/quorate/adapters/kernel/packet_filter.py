@@ -1,15 +1,10 @@
-"""The address guard: nftables rules that block virtual IPs unless the lease is valid (design §2(b)).
+"""The address guard: nftables rules that block virtual IPs unless the node's lease is valid (design §2(b)).
 
-`adapters.kernel.packet_filter_rules` builds atomic batches, which the kernel has processed when `send` returns. One
-renewal extends the lease for all addresses. Without renewals, the lease's set element times out and the addresses are
-blocked, even if no Quorate process is left.
+The lease is represented by an nftables set element with a timeout. Unless the element is renewed in time, the kernel
+blocks all of the node's virtual IPs, even if no Quorate process is left.
 
-    AddressGuardError
-    ├── AddressGuardMissing     a table or set does not exist: never installed, or flushed by an administrator; install
-    again └── AddressGuardRefused     the kernel refuses (no permission, no nf_tables); retrying will not help
-
-The sentinel installs, renews and revokes the guard. Resource hosts add and remove addresses. The tables stay in the
-kernel when these processes exit. Standard library only: the sentinel loads this module.
+The sentinel (the node's supervisor process) installs the rules and renews the element. The processes that run resources
+add and remove the addresses. Standard library only: the sentinel loads this module.
 """
 
 from __future__ import annotations
@@ -103,7 +98,7 @@ class AddressGuard(_FilterTable):
         """The nftables families that the guard covers. Without kernel support for ip6, IPv6 cannot be protected."""
 
     def install(self) -> None:
-        """Create the nftables tables, sets and rules, keeping existing addresses and lease.
+        """Create the nftables tables, sets and rules of the virtual IP filter, keeping existing set elements.
 
         Raises AddressGuardRefused.
         """
@@ -149,7 +144,7 @@ class AddressGuard(_FilterTable):
         )
 
     def unprotect(self, address: str) -> None:
-        """Remove an address from the nftables filter. Idempotent. Remove it from its interface first."""
+        """Stop filtering a virtual IP. Idempotent. The caller must first remove the IP from its interface."""
         for family in rules.families_of(address):
             self._try_commit([rules.build_unprotect_message(self._table, family, address)])
 

@@ -1,19 +1,17 @@
-"""Build the nftables netlink messages (linux/netfilter/nf_tables.h) for the address guard.
+"""Build the nftables netlink messages for the filter that blocks virtual IPs when the node's lease expires.
 
-The kernel applies a batch of messages atomically. The guard has a table of the same name in each of the families ip,
-arp and ip6, with these parts:
+The filter has one table in each of the families ip, arp and ip6, with these parts:
 
-    set guarded    addresses that are blocked without a lease
-    set lease      one element with a timeout: the protocol number of the family
-    chains         drop packets with a guarded address if the set `lease` is empty
+    set guarded    the virtual IPs
+    set lease      one element, which times out with the lease: the protocol number of the family
+    chains         drop packets with a virtual IP if the set `lease` is empty (`meta protocol != @lease`)
 
-In `ip` and `ip6`, the destination is checked before NAT and the source after it. That covers received, sent and
-forwarded packets, also of translated connections. In `arp`, outgoing packets with a guarded sender or target are
-dropped. `ip6` needs no such rule, because neighbor advertisements are ordinary packets whose source is the announced
-address.
+In `ip` and `ip6`, the destination is checked before NAT and the source after NAT. That covers received, sent and
+forwarded packets, including IPv6 neighbor advertisements. In `arp`, outgoing packets are dropped if their sender or
+target is a virtual IP.
 
-The lease rule is `meta protocol != @lease`. All packets of a family have the same protocol, so one element serves all
-addresses. Standard library only: the sentinel loads this module.
+The message format is defined in linux/netfilter/nf_tables.h. Standard library only: the sentinel (the node's supervisor
+process) loads this module.
 """
 
 from __future__ import annotations
@@ -89,7 +87,7 @@ def build_batch(entries: Iterable[BatchMessage], sequence: int = 1) -> bytes:
 
 
 def families_of(address: str) -> tuple[int, ...]:
-    """Return the nftables families that must guard an address: `ip` and `arp` for IPv4, `ip6` for IPv6."""
+    """Return the nftables families that carry an address: `ip` and `arp` for IPv4, `ip6` for IPv6."""
     return (NFPROTO_IPV6,) if ":" in address else IPV4_FAMILIES
 
 
@@ -122,10 +120,7 @@ def build_install_messages(table: str, families: Iterable[int]) -> list[BatchMes
 
 
 def build_isolation_messages(table: str, family: int, addresses: Iterable[str], timeout_ms: int) -> list[BatchMessage]:
-    """Return the messages that block all packets from and to these addresses for `timeout_ms` milliseconds.
-
-    Each address times out in the kernel. Afterwards the table blocks nothing.
-    """
+    """Return the nftables messages that block all packets from and to `addresses` for `timeout_ms`."""
     key_type, key_length = (_TYPE_IPV6_ADDRESS, 16) if family == NFPROTO_IPV6 else (_TYPE_IPV4_ADDRESS, 4)
     source, destination = (8, 24) if family == NFPROTO_IPV6 else (12, 16)
     blocked = _elements(table, BLOCKED_SET_NAME, [netlink.pack_address(one) for one in addresses], timeout_ms)
@@ -168,9 +163,9 @@ def build_revoke_message(table: str, family: int) -> BatchMessage:
 
 
 def build_renew_messages(table: str, families: Iterable[int], timeout_ms: int) -> list[BatchMessage]:
-    """Return the nftables messages that extend the time for which virtual IPs pass to `timeout_ms` from now.
+    """Return the nftables messages that allow traffic of the virtual IPs for the next `timeout_ms`.
 
-    They replace the element of the `lease` set. Send them in one batch, so that no packet sees the set empty.
+    The messages delete and re-add the element of the `lease` set. Send them as one batch, so the set is never empty.
     """
     return [
         entry

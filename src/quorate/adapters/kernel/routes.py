@@ -1,7 +1,7 @@
 """Configure fabric addresses (per-node IPs for etcd traffic) and their routes over netlink (design §3).
 
 This node's fabric address is on the loopback interface. Each other node's fabric address has one host route, which is
-replaced atomically. Standard library only: the sentinel loads this module.
+replaced atomically. Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ class RouteManager:
 def _next_hop(gateway: str) -> bytes:
     """Return the netlink attribute for a route's gateway.
 
-    An IPv4 route may have an IPv6 next hop (RFC 5549; Linux 5.2), so fabric addresses work on IPv6 networks.
+    An IPv4 route may have an IPv6 gateway (RFC 5549, since Linux 5.2).
     """
     value = netlink.pack_address(gateway)
     if ":" not in gateway:

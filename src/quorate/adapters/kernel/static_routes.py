@@ -1,10 +1,9 @@
-"""Save static routes, and restore them when their address is added again (rtnetlink(7)).
+"""Save static routes, and restore them after an IP address was removed and added again (rtnetlink(7)).
 
-Deleting an IPv4 address deletes the routes that use it as their source. Deleting the last address of an interface
-deletes all routes through it. An IPv6 route stays, but loses its source. The kernel sends no notification of this.
-Routing daemons and the kernel restore their own routes, so only those from `ip route add` and the like are saved.
+When an address is removed, the kernel silently deletes the IPv4 routes that depend on it, and clears it as the source
+of IPv6 routes. Only static routes are saved, because routing daemons and the kernel restore their own.
 
-Standard library only: the sentinel loads this module.
+Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations

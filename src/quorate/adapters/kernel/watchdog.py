@@ -1,10 +1,9 @@
-"""Control the machine's watchdog: a kernel device, or a file that fakes it in tests.
+"""Control the machine's watchdog: a kernel device, or a file that fakes the device in tests.
 
-Opening the device arms the watchdog, each write pings it, and writing V before closing disarms it. Drivers without
-magic close (WDIOF_MAGICCLOSE) or with nowayout are rejected, because a clean stop would reset the machine. See the
-kernel's Documentation/watchdog/watchdog-api.rst.
+Opening the device arms the watchdog, each write pings it, and writing V before closing disarms it. A driver that cannot
+be disarmed (nowayout, or no WDIOF_MAGICCLOSE) is rejected, because stopping Quorate would reset the machine.
 
-`node.sentinel.watchdog` decides when to arm, ping and disarm. Standard library only: the sentinel loads this module.
+Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations

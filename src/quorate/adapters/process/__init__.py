@@ -1,6 +1,4 @@
-"""Run programs in sandboxes, so that no process can outlive its program.
+"""Run each program in a sandbox, so that all its processes can be killed together.
 
-`launcher` runs in the resource host. `helper` and `init_process` run in their own processes.
-
-Keep this file free of imports: the helper loads it, and must start in a few milliseconds.
+Keep this file free of imports: the fork server (`helper`) loads it, and must start in a few milliseconds.
 """

@@ -1,6 +1,6 @@
 """The capabilities(7) that Quorate's processes drop.
 
-Standard library only: the sentinel loads this module.
+Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
 """Measure a process's run-queue delay: how long it was runnable without getting a CPU.
 
-/proc/<thread>/schedstat counts a wait only after it is over. So a runnable thread (state R) whose counters are the same
-in two samples counts as waiting since the first of them. Sleeping, stopped and I/O-blocked threads are not runnable.
-Without schedstats in the kernel, the result is 0.
+/proc/<thread>/schedstat counts a wait only after the wait ends. To include an ongoing wait, a runnable thread whose
+counters have not changed counts as waiting since the previous sample. Without schedstats, the delay is 0.
 
-Standard library only: the sentinel loads this module.
+Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ class CpuWaitMeter:
     def total_s(self, now: float) -> float:
         """Return the total run-queue delay of the process's threads until `now`, in seconds.
 
-        It includes threads that exited since the first call, so it never decreases.
+        The total includes threads that have exited since the first call, so it never decreases.
         """
         try:
             threads = [int(name) for name in os.listdir(f"/proc/{self._pid}/task")]  # noqa: PTH208 - names alone

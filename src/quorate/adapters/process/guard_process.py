@@ -1,10 +1,10 @@
-"""The guard process, which kills a cgroup-based sandbox if its resource host dies (decision 0206).
+"""The guard process: a Perl script that kills a resource's cgroup if the process managing it dies.
 
-The guard stays outside the sandbox's cgroup, and waits for EOF on a pipe that only the resource host holds open. Like
-the init process of other sandboxes, it is a few lines of Perl.
+The guard runs outside the cgroup. It waits for EOF on a pipe that only the managing process (the resource host) holds
+open (decision 0206).
 
-It also holds the sandbox's mount namespace, in which systemd-logind is hidden. Otherwise `su`, `runuser` and `sudo`
-would open a session, and systemd would move the service out of the cgroup (pam_systemd(8)).
+The guard also keeps a mount namespace alive in which systemd-logind is hidden. Otherwise `su`, `runuser` and `sudo`
+would open a login session, and systemd would move the resource's processes out of the cgroup (pam_systemd(8)).
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ _ORIGINAL: Final = ".machine"
 
 
 def hide_logind() -> None:
-    """Overmount /run/systemd with symlinks to all its entries except logind's. Raises OSError.
+    """Hide systemd-logind from pam_systemd by mounting over /run/systemd. Raises OSError.
 
-    Call it in a new mount namespace. Afterwards, only mounts below /run no longer propagate to the machine.
+    Call this in a new mount namespace. New mounts below /run then no longer propagate to the parent namespace.
     """
     if not (_SYSTEMD / "system").is_dir():
         return

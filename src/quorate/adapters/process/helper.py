@@ -1,13 +1,12 @@
-"""The process helper: a small fork server that starts programs for a resource host.
+"""The helper: a small fork server that starts programs for a resource host (a process that runs resources).
 
-The host has 25 MB, threads and an event loop, so forking it is slow and risky. The helper forks in about a millisecond.
-It also reads the programs' output, so that a busy host never blocks a program.
+Forking the resource host itself would be slow and risky, because it is large and has threads. The helper also reads the
+programs' output, so that a busy resource host never blocks a program.
 
-If the host dies, parent-death signals kill the helper and the init processes of all sandboxes. If the helper dies,
-programs keep running: the host starts a new one, and hands over the sandboxes and outputs.
+If the resource host dies, parent-death signals kill the helper and all programs. If the helper dies, the programs keep
+running, and the resource host starts a new helper.
 
-The helper also watches the lease, and kills all sandboxes on expiry if both the host and the sentinel are stopped. Any
-one of the three is enough (design §2).
+The helper kills all programs when the node's lease expires, in case no other Quorate process can (design §2).
 """
 
 from __future__ import annotations
@@ -64,9 +63,9 @@ _CHUNK_BYTES: Final = 65536
 
 
 def main() -> None:
-    """Run the fork server: serve the resource host's requests until it exits.
+    """Run the fork server, and serve requests until the parent process exits.
 
-    The arguments are the socket descriptor, the host's PID, and the path of the shared-memory lease file or `-`.
+    The arguments are the socket descriptor, the parent's PID, and the path of the lease file (`-` for none).
     """
     _lift_host_limits()
     control = socket.socket(fileno=int(sys.argv[2]))
@@ -109,7 +108,7 @@ class _Helper:
         self._poll.register(control, select.EPOLLIN)
 
     def run(self) -> None:
-        """Serve requests and forward program output, until the host closes the socket."""
+        """Serve requests and forward program output, until the parent process closes the socket."""
         while True:
             for descriptor, _ in self._poll.poll(min(self._enforce_lease(), self._report_losses())):
                 if descriptor == self._control.fileno():
@@ -123,9 +122,9 @@ class _Helper:
                     self._forget_sandbox(descriptor)
 
     def _enforce_lease(self) -> float:
-        """Kill all sandboxes if the node's lease and grace period have expired. Return the time to the next check.
+        """Kill all programs if the node's lease and grace period have expired. Return seconds to the next check.
 
-        This is a backstop: normally the resource host stops its programs long before.
+        This is a backstop: normally the parent process has stopped the programs long before.
         """
         if self._lease is None or not self._sandboxes:
             return RATE_LIMIT_PERIOD_S

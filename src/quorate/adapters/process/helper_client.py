@@ -1,4 +1,4 @@
-"""Start a resource host's process helper, send it requests, and restart it if it exits."""
+"""Start the fork server (`helper`) that launches programs, send it requests, and restart it if it exits."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ _HELPER_CODE: Final = (
 
 
 def wait_for_exit(handle: int) -> bool:
-    """Block briefly until a killed process has exited. Return False on timeout.
+    """Wait briefly for the killed process with the pidfd `handle` to exit. Return False on timeout.
 
-    A process in uninterruptible disk sleep must not stall the resource host.
+    The wait is limited, because a process in uninterruptible disk sleep may never exit.
     """
     poll = select.poll()  # `select` would refuse descriptors above 1023
     poll.register(handle, select.POLLIN)
@@ -37,13 +37,13 @@ def wait_for_exit(handle: int) -> bool:
 
 
 class ProcessHelper:
-    """A resource host's fork server process (the helper), which is restarted whenever it exits.
+    """The client of the fork server (the helper) that starts programs. Restarts the helper whenever it exits.
 
-    Use it in the main thread: the kernel kills the helper when the thread that spawned it exits.
+    Use this class in the main thread: the kernel kills the helper when the thread that spawned the helper exits.
     """
 
     def __init__(self, lease: Path | None, hand_over: Callable[[], None]) -> None:
-        """Start the helper. `hand_over` is called after each restart, to resend the previous helper's state."""
+        """Start the fork server. After each restart, `hand_over` is called to send its state to the new server."""
         self._loop = asyncio.get_running_loop()
         self._lease = str(lease) if lease is not None else "-"
         self._hand_over = hand_over

@@ -1,14 +1,12 @@
-"""The init process (PID 1) of a sandbox's PID namespace.
+"""The init process (PID 1) of a sandbox, which is the PID namespace of one resource's programs.
 
-When init exits, the kernel kills all other processes in the namespace, so its exit proves that the sandbox is empty.
-Its parent is the resource host, and a parent-death signal kills it when the host exits.
+Init reaps all processes in the sandbox, and reports their exit statuses to its parent, the process that manages the
+resource. A parent-death signal kills init when that parent exits.
 
-Init is the parent of every program and orphan in the sandbox. It reaps them, and reports their exit statuses to the
-resource host.
+When init exits, the kernel kills all other processes in the namespace. So init's exit proves that the sandbox is empty.
 
-It is a few lines of Perl, which every Debian system has and which needs a tenth of Python's memory. A shell would not
-do: it reports no exit status for processes that it did not start. As a wrapper, it would also drop environment
-variables with names such as `discovery.type`.
+Init is a few lines of Perl, which every Debian system has and which needs a tenth of Python's memory. A shell cannot
+report the exit status of processes that it did not start.
 """
 
 from __future__ import annotations
@@ -37,18 +35,15 @@ left. Exit on EOF, which means that the resource host has exited."""
 
 
 def namespace_flags() -> int:
-    """Return the CLONE_NEW* flags for this process's sandboxes, except the mount namespace.
-
-    Without root, a PID namespace also requires a user namespace.
-    """
+    """Return the clone flags for a sandbox's PID namespace: CLONE_NEWPID, plus CLONE_NEWUSER if not root."""
     return syscalls.CLONE_NEWPID | (0 if os.geteuid() == 0 else syscalls.CLONE_NEWUSER)
 
 
 def fork_init_process(flags: int, cgroup: str, wake: int, status: int) -> None:
     """Fork the init process (PID 1) of a new sandbox, with the CLONE_NEW* `flags`.
 
-    With `cgroup`, fork the guard process of that cgroup instead (`guard_process`). `wake` becomes its stdin, and
-    `status` its stdout. It writes a line with its PID (0 if the fork failed), and then `ready` or an error message.
+    If `cgroup` is given, the child runs `guard_process` for that cgroup instead. `wake` becomes the child's stdin, and
+    `status` its stdout. `status` gets the child's PID (0 if the fork failed), and then `ready` or an error message.
     """
     user, group = os.geteuid(), os.getegid()
     try:

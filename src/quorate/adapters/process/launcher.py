@@ -1,12 +1,10 @@
-"""Start, monitor, stop and kill programs from the resource host (design §2(c)).
+"""Start, monitor, stop and kill the programs of resources (design §2(c)).
 
-Every program runs in a sandbox (see `sandbox`), whose init process the `register` callback first registers with the
-sentinel. `launch` starts one program in its own sandbox. `open_sandbox` creates a sandbox for several calls.
+Every program runs in a sandbox: a set of processes that can be killed as a unit. Before the program starts, the
+`register` callback reports the sandbox to the sentinel (the node's supervisor process, which enforces the lease).
 
-The event loop watches each sandbox through a pidfd, which becomes readable only when all its processes have exited.
-
-A write to a log file on an unresponsive disk blocks. So each log directory has its own helper, and programs that log
-elsewhere are unaffected.
+Writes to a log file block if the disk is unresponsive. So each log directory has its own writer process, and programs
+that log elsewhere are unaffected.
 """
 
 from __future__ import annotations
@@ -59,7 +57,7 @@ MAX_CALL_OUTPUT_BYTES: Final = 100_000
 class LaunchSpec(LocalValue, kw_only=True):
     """The command line, environment and limits with which to start a program.
 
-    The program inherits no environment variables. If `user` is empty, it runs as the resource host's user.
+    The program inherits no environment variables. If `user` is empty, it runs as the same user as this process.
     """
 
     arguments: tuple[str, ...]
@@ -85,9 +83,9 @@ class LaunchSpec(LocalValue, kw_only=True):
 
 
 class ExitStatus(LocalValue):
-    """The exit code of a program's main process, or the signal that killed it.
+    """The exit code of a program's main process, or the signal that killed the process.
 
-    Both are None if it was killed together with its sandbox.
+    Both fields are None if the program's whole sandbox was killed.
     """
 
     code: int | None = None
@@ -155,15 +153,15 @@ class SandboxedProcess:
 
 
 class Launcher:
-    """Starts a resource host's programs in sandboxes, through small fork servers (the helpers).
+    """Starts the programs of resources in sandboxes, through a small fork server.
 
-    Create it in the main thread: the kernel kills the helpers and all sandboxes when the creating thread exits.
+    Create the launcher in the main thread: the kernel kills all programs when the creating thread exits.
     """
 
     def __init__(self, lease: Path | None = None, spare_ttl_s: float = SPARE_SANDBOX_TTL_S) -> None:
-        """Start the fork server. It kills all programs if the lease in the shared-memory file `lease` expires.
+        """Start the fork server, which kills all programs when the lease recorded in the file `lease` expires.
 
-        Unused spare sandboxes are discarded after `spare_ttl_s`.
+        Sandboxes that `prepare` created in advance are discarded if they stay unused for `spare_ttl_s`.
         """
         self._sandboxes: set[Sandbox] = set()
         self._kind = SubreaperSandbox if has_weak_isolation(quorate_environment()) else Sandbox
@@ -199,7 +197,7 @@ class Launcher:
         self._log_helpers.clear()
 
     def prepare(self, resource: str) -> None:
-        """Pre-create a spare sandbox, to speed up an expected start of this resource."""
+        """Create a sandbox in advance, to speed up an expected start of this resource."""
         if resource in self._spares or len(self._spares) >= MAX_SPARE_SANDBOXES:
             return
         spare = self._spares[resource] = start_task(self._open(), f"spare sandbox for {resource}", raises=Exception)
@@ -237,9 +235,9 @@ class Launcher:
         return await _await_registration(sandbox, register(sandbox.pid, sandbox.start_time_ticks))
 
     async def open_machine_sandbox(self, parent: Path, register: Callable[[Path], Awaitable[None]]) -> Sandbox:
-        """Create a sandbox in the machine's PID namespace, in a new cgroup below `parent`.
+        """Create a sandbox that is a new cgroup below `parent`, without its own PID namespace.
 
-        `register` is called with this cgroup. Raises LaunchFailed, and the errors of `register`.
+        `register` is called with the new cgroup. Raises LaunchFailed, and any error that `register` raises.
         """
         async with self._opening:
             sandbox = await open_machine_sandbox(self._helper, parent)
@@ -274,10 +272,10 @@ class Launcher:
     async def call(
         self, sandbox: Sandbox, launch: LaunchSpec, timeout_s: float, on_line: Callable[[str], None]
     ) -> tuple[ExitStatus | None, str]:
-        """Run a program to completion in a sandbox, and return its exit status and output.
+        """Run a program to completion in a sandbox, and return its exit status and output. Raises LaunchFailed.
 
-        Background processes keep running, and their output goes to `on_line`. After `timeout_s`, the program's process
-        group is killed and the status is None. Raises LaunchFailed.
+        After `timeout_s`, the program's process group is killed and the status is None. If the program leaves
+        background processes behind, they keep running, and their output goes to `on_line`.
         """
         data = bytearray()
         pipe, pipe_end = os.pipe()
@@ -345,7 +343,7 @@ def _kill_spare(spare: asyncio.Task[Sandbox]) -> None:
 
 
 def _build_start_request(launch: LaunchSpec) -> StartProgram:
-    """Raises LaunchFailed if the request is too large for one packet."""
+    """Build the fork server's request to start a program. Raises LaunchFailed if the request is too large."""
     request = StartProgram(
         sandbox=0,
         arguments=list(launch.arguments),
@@ -370,7 +368,7 @@ def _build_start_request(launch: LaunchSpec) -> StartProgram:
 # Route a program's output through a helper to a log file or the cluster log. The resource host also keeps the read end
 # of the pipe open, so that a program does not get SIGPIPE while the helper restarts.
 class _ProgramOutput:
-    """Passes a program's output pipe to the process helper, which returns the lines for the cluster log."""
+    """Routes a program's output through a helper process, to a log file or to the `on_line` callback."""
 
     def __init__(
         self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]
@@ -396,7 +394,7 @@ class _ProgramOutput:
         self._log.ended.add_done_callback(lambda _: self._check_end())
 
     def _check_end(self) -> None:
-        """Close if the program's pipe is at EOF. Otherwise the helper has exited, and its successor reads on."""
+        """Close the pipes if the program's output is at EOF. Otherwise leave them for the restarted helper."""
         if self.ended.done():
             return
         poll = select.poll()

@@ -1,10 +1,9 @@
-"""A machine sandbox: one resource's processes in a cgroup, without a PID namespace (decision 0206).
+"""A sandbox that keeps one resource's processes in a cgroup, without a PID namespace (decision 0206).
 
-They share the machine's PIDs, so PID files are valid, and agents and checks can see other processes.
+The processes use the machine's PIDs, so PID files are valid, and agents can see processes outside the sandbox.
 
-The kernel never kills a cgroup automatically. Any one of these does: the resource host, its process helper, the
-sentinel, the guard (`guard_process`) if the host dies, and systemd if the sentinel dies.
-`resource_host.facilities.processes` verifies the last.
+Unlike a PID namespace, a cgroup is never killed by the kernel. So `guard_process` kills the cgroup if the process that
+manages the resource dies, and systemd kills the cgroup if the node's supervisor process (the sentinel) dies.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -40,7 +39,7 @@ MAX_EXIT_POLL_INTERVAL_S: Final = 0.1
 
 
 class MachineSandbox(Sandbox):
-    """A sandbox that is a cgroup instead of a PID namespace. `pid` is the process that kills it if orphaned."""
+    """A sandbox that is a cgroup instead of a PID namespace. `pid` is the PID of its `guard_process`."""
 
     def __init__(self, helper: ProcessHelper, pid: int, guard_input: int, directory: Path) -> None:
         self._events = os.open(directory / "cgroup.events", os.O_RDONLY | os.O_CLOEXEC)

@@ -1,10 +1,10 @@
-"""Write a program's output to a rotated log file, or to a pipe for the cluster log.
+"""Write a program's output to a rotated log file, or to a pipe that feeds Quorate's own log.
 
-At half its size limit, the file is rotated to `<name>.1`. If unprivileged users can write to the directory, files are
-opened and renamed as the program's user, so a symlink can lead only to files that this user may write anyway.
+The file is rotated to `<name>.1` at half its size limit. In a directory that non-root users can write to, the file is
+opened as the program's user, to prevent symlink attacks on root.
 
-The pipe is non-blocking, and rate-limited in lines and bytes. Excess output is dropped and counted. So a noisy program
-cannot flood the log, and a busy host cannot block a program.
+The pipe is non-blocking and rate-limited, so a program can neither flood the log nor be blocked by a slow reader.
+Excess output is dropped and counted.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ MAX_LINE_BYTES: Final = 2000
 
 
 class OutputWriter:
-    """Writes the output of a program to its file or to the pipe for the cluster log.
+    """Writes a program's output to its log file or, if it has none, to a pipe that feeds Quorate's own log.
 
-    If the file cannot be written, the error is reported once through the pipe, and all further output is dropped.
+    If the file cannot be opened, the error is reported once through the pipe, and all further output is dropped.
     """
 
     def __init__(
@@ -42,9 +42,9 @@ class OutputWriter:
         now: Callable[[], float] = time.monotonic,
         secrets: Sequence[str] = (),
     ) -> None:
-        """Open the log file, if any.
+        """Open the log file, if `log_path` is set.
 
-        `account` is the program's user, or None for this process's user. `secrets` are masked.
+        `account` is the program's user, or None for this process's user. `secrets` are masked in the output.
         """
         self._stream = MaskedStream(SecretMask(secrets))
         self._path = log_path
@@ -65,7 +65,7 @@ class OutputWriter:
             self._open()
 
     def write(self, data: bytes) -> None:
-        """Write output of the program to the file or the pipe, without waiting for the resource host."""
+        """Write program output to the log file or the log pipe. Drop the output if the pipe is full."""
         masked = self._stream.feed(data)
         if self._needs_lines:
             # The mask buffers a possible prefix of a secret. Line breaks must not reveal that to operators.
@@ -143,7 +143,7 @@ class OutputWriter:
 
     @contextlib.contextmanager
     def _open_location(self) -> Iterator[FileLocation]:
-        """Yield the log file's location. If its directory is not root-controlled, impersonate the program's user."""
+        """Yield the log file's location. Act as the program's user if non-root users can change the path."""
         if self._account is None or self._is_guarded():
             with locate_file(self._path) as location:
                 yield location
@@ -182,7 +182,7 @@ class OutputWriter:
         self._dropped_bytes += len(data) - written
 
     def _allowed_bytes(self, data: bytes) -> int:
-        """Return how many bytes of the output may go through the pipe now, and count their lines."""
+        """Return how many bytes of `data` the rate limit allows now, and count those lines against the limit."""
         end = 0
         while self._lines < MAX_LINES_PER_PERIOD:
             line_end = data.find(b"\n", end)

@@ -1,8 +1,6 @@
 """Read information about processes from /proc.
 
-The second field of /proc/<pid>/stat (comm) may contain any bytes, including spaces and parentheses. The kernel
-truncates it to 15 bytes, even inside a character. Imports are minimal, because the sentinel and the process helper load
-this module.
+Keep the imports minimal: the node's supervisor process (sentinel) and the fork server load this module.
 """
 
 from __future__ import annotations
@@ -30,10 +28,9 @@ def process_state(pid: int) -> str:
 
 
 def children_of(parents: set[int]) -> list[int]:
-    """Return the children of `parents` that are not in `parents` themselves.
+    """Return the PIDs of the children of `parents`, excluding PIDs that are in `parents`.
 
-    The parents should be frozen. This reads either each thread's children or each process's parent, whichever takes
-    fewer reads, so other users' processes cannot slow it down.
+    The result can be incomplete if the parents fork during the call, so freeze them first.
     """
     threads: list[str] = []
     for pid in parents:

@@ -1,10 +1,10 @@
-"""Start programs in a sandbox, and signal its processes.
+"""Start programs in a sandbox (normally a PID namespace), and signal the sandbox's processes.
 
-These functions fork from the process helper, so the child's parent is outside the sandbox. A double fork therefore
-reparents the program to the sandbox's init process.
+These functions run in the fork server, outside the sandbox. A double fork reparents each program to the sandbox's init
+process.
 
-The kernel tears down a PID namespace only after all its processes are reaped. With a stopped parent outside the
-sandbox, nobody could prove that the program has exited.
+The reparenting is needed because the kernel destroys a PID namespace only after all its processes are reaped. A parent
+outside the sandbox could be suspended, and would then delay the confirmation that the program has exited.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _CHANGED_SIGNALS: Final = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal
 
 @dataclass(frozen=True, slots=True)
 class SandboxNamespaces:
-    """The namespace settings of a resource host's sandboxes, for forking processes into them."""
+    """The settings needed to fork a process into a sandbox's namespaces."""
 
     flags: int
     """The CLONE_NEW* flags of each sandbox."""
@@ -44,9 +44,9 @@ class SandboxNamespaces:
     def run_inside(
         self, init_process: int, action: Callable[[], object], report: Callable[[OSError], object] = lambda _: None
     ) -> None:
-        """Fork a process that runs `action` in the sandbox with the pidfd `init_process`, and then exits.
+        """Fork a child that enters a sandbox, runs `action` and exits. Raises OSError.
 
-        Raises OSError. The child passes its errors to `report`.
+        `init_process` is the pidfd of the sandbox's init process. The child calls `report` if it gets an OSError.
         """
         if self.flags & syscalls.CLONE_NEWUSER:
             # A user namespace cannot be left again, so an intermediate child enters it.
@@ -88,10 +88,10 @@ def _run_and_exit(action: Callable[[], object], report: Callable[[OSError], obje
 def start_program(
     request: StartProgram, namespaces: SandboxNamespaces, init_process: int, wake: int, report: int, output: int
 ) -> None:
-    """Start a program in the sandbox with the pidfd `init_process`. Raises OSError.
+    """Start a program in the sandbox whose init process has the pidfd `init_process`. Raises OSError.
 
-    `report` gets a line with the program's PID inside the sandbox. If a step fails, a second line names the step and
-    the reason. The pipe is closed on exec.
+    The pipe `report` gets one line with the program's PID inside the sandbox, and is closed on exec. If the start
+    fails, a second line names the failed step and the reason.
     """
 
     def fork_program() -> None:
@@ -168,7 +168,7 @@ def _close_all_but(*kept: int) -> None:
 
 
 def send_signals(request: SendSignals, namespaces: SandboxNamespaces, init_process: int) -> None:
-    """Signal processes in the sandbox with the pidfd `init_process`. Raises OSError."""
+    """Signal processes in the sandbox whose init process has the pidfd `init_process`. Raises OSError."""
 
     def kill() -> None:
         for number in request.signals:
@@ -257,7 +257,7 @@ def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
 
 
 def _interpreter_problem(script: str, problem: OSError) -> str:
-    """Diagnose a script's interpreter, or return "". The exec error names only the script."""
+    """Return what is wrong with a script's #! interpreter, or "". The error from exec does not say."""
     with contextlib.suppress(OSError), Path(script).open("rb") as file:
         line = file.readline(MAX_SHEBANG_BYTES)
         if problem.errno == errno.ENOEXEC and not line.startswith(b"\x7fELF"):

@@ -1,8 +1,8 @@
-"""Requests from a resource host to its process helper.
+"""Requests to the fork server (`helper`) that starts the programs of resources.
 
-A request is one packet of JSON with attached file descriptors. The helper never replies: all results come through the
-request's pipes. So a request can be abandoned at any time. It can be retried if its pipe closes without a result, which
-means that the helper has exited.
+A request is one JSON packet with attached file descriptors. Results come only through the attached pipes, so the sender
+can abandon a request at any time. If a pipe closes without a result, the fork server has exited, and the request can be
+retried.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class OpenSandbox:
 
 @dataclass(frozen=True, slots=True)
 class AdoptSandbox:
-    """A request that the process helper manage an existing sandbox. Attached: the pidfd of its init process."""
+    """A request that the fork server manage an existing sandbox. The pidfd of its init process is attached."""
 
     sandbox: int
     control_group: str = ""
@@ -42,8 +42,8 @@ class AdoptSandbox:
 class StartProgram:
     """A request to start a program in a sandbox.
 
-    Attached descriptors: init's stdin (in a cgroup-based sandbox, the pipe for the exit status), the pipe for the PID
-    or start error, and the program's output.
+    Three pipes are attached: one that wakes the sandbox's init process (or, in sandboxes without a PID namespace, gets
+    the exit status), one for the PID or start error, and one for the program's output.
     """
 
     sandbox: int
@@ -62,7 +62,7 @@ class StartProgram:
 
 @dataclass(frozen=True, slots=True)
 class SendSignals:
-    """Send signals to processes in a sandbox. `target` is the first argument of kill(2), as seen in the sandbox."""
+    """A request to signal processes in a sandbox. `target` is the `pid` argument of kill(2) inside the sandbox."""
 
     sandbox: int
     target: int
@@ -71,9 +71,9 @@ class SendSignals:
 
 @dataclass(frozen=True, slots=True)
 class ReadOutput:
-    """Copy a program's output to a log file or the cluster log, until EOF.
+    """A request to copy a program's output to a log file or to Quorate's own log, until EOF.
 
-    Descriptors: the output, the pipe for the cluster log, and the `create_secrets_memfd` if the resource has secrets.
+    Attached descriptors: the program's output, the log pipe, and optionally a memfd with secrets to mask.
     """
 
     log_path: str
@@ -86,26 +86,26 @@ _KINDS: Final = {kind.__name__: kind for kind in (OpenSandbox, AdoptSandbox, Sta
 
 
 def encode(request: Request) -> bytes:
-    """Serialize a request to the process helper as one JSON packet."""
+    """Serialize a request to the fork server as one JSON packet."""
     content = {name: getattr(request, name) for name in request.__slots__}  # `asdict` takes ten times as long
     return json.dumps([type(request).__name__, content]).encode()
 
 
 def decode(packet: bytes) -> Request:
-    """Parse a JSON packet into a request to the process helper."""
+    """Parse a JSON packet into a request to the fork server."""
     kind, fields = json.loads(packet)
     return _KINDS[kind](**fields)
 
 
 def create_secrets_memfd(secrets: tuple[str, ...]) -> int:
-    """Return a memfd with the secrets that the helper must mask. They may be too large for a packet."""
+    """Return a memfd with the secrets to mask in a program's output. They may not fit into a request packet."""
     descriptor = os.memfd_create("secrets")
     os.write(descriptor, json.dumps(secrets).encode())
     return descriptor
 
 
 def read_secrets_memfd(descriptor: int) -> list[str]:
-    """Return the secrets in a `create_secrets_memfd`, and close it."""
+    """Read the secrets from a memfd that `create_secrets_memfd` created, and close the memfd."""
     secrets: list[str] = json.loads(os.pread(descriptor, os.fstat(descriptor).st_size, 0))
     os.close(descriptor)
     return secrets

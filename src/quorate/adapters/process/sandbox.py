@@ -1,7 +1,7 @@
-"""A sandbox: the processes of one resource, which are killed as a unit.
+"""A sandbox: a PID namespace for the processes of one resource, which are killed as a unit.
 
-`init_process` explains the containment. The resource host learns of exits from the init process, and starts and
-signals programs through the process helper.
+The sandbox's init process (`init_process`) reports process exits. The fork server (`helper`) starts and signals the
+programs.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class Sandbox:
 
     @property
     def is_empty(self) -> bool:
-        """True if only init is left, and no program is starting."""
+        """True if the sandbox's init is its only process, and no program is starting."""
         # Init's last report may predate a program that was just started.
         return self._no_process and not self._starting and not self._programs
 
@@ -70,14 +70,13 @@ class Sandbox:
             return False
 
     def adopt(self) -> None:
-        """Register this sandbox with the process helper (the fork server). Repeat it after the helper restarts."""
+        """Register this sandbox with the fork server. Call this again after the fork server restarts."""
         self._helper.send(AdoptSandbox(self.pid), (os.dup(self._handle),))
 
     async def start(self, program: StartProgram, output: int) -> tuple[int, asyncio.Future[int | None]]:
-        """Start a program, and return after its exec. Raises LaunchFailed.
+        """Start a program, and return its PID in the sandbox and a future for its exit code. Raises LaunchFailed.
 
-        Return its PID in the sandbox, and a future for its exit code. The code is negative for a signal, and None if
-        the whole sandbox was killed.
+        The exit code is negative if a signal killed the program, and None if the whole sandbox was killed.
         """
         # On cancellation the program may already be running. So finish the start, then kill it.
         starting = start_task(self._start(program, output), "start of a program", raises=Exception)

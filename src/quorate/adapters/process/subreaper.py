@@ -1,9 +1,9 @@
-"""A subreaper that emulates a PID namespace for one program, where none can be created (decision 0307).
+"""A subreaper that supervises one program on machines that do not allow PID namespaces (decision 0307).
 
-As a subreaper (prctl(2)), it inherits every orphan of the program, even a daemon in a new session. It kills them all
-when the sandbox's init process exits, and exits when it has no child left.
+The subreaper (prctl(2)) inherits every orphan of the program, and writes exit statuses to stdout. It exits when no
+child is left.
 
-stdin is the pidfd of the init process. Exit statuses go to stdout.
+Its stdin is a pidfd of the sandbox's init process. When that process exits, the subreaper kills all its children.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ def has_sandbox_exited() -> bool:
 
 
 def exec_subreaper() -> NoReturn:
-    """Exec this module's `main` with an empty environment, so that it survives when the lab kills its node."""
+    """Exec the subreaper's `main`. The environment is cleared, so a simulated node crash does not kill it."""
     sources = str(Path(__file__).resolve().parents[3])
     libraries = {name: os.environ[name] for name in ("LD_LIBRARY_PATH",) if name in os.environ}
     os.execve(sys.executable, [sys.executable, "-I", "-S", "-c", _CODE, sources], libraries)  # noqa: S606 - no shell

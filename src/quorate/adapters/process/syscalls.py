@@ -90,7 +90,7 @@ def create_timerfd(after_s: float) -> int:
 def kill_deadline(boot_time_s: float) -> Iterator[None]:
     """Have the kernel SIGKILL this process if it is still in the `with` block at `boot_time_s` (CLOCK_BOOTTIME).
 
-    So nothing in the block can run late, even if the process is suspended in between.
+    No code in the block can run after the deadline, even if the process is suspended and resumed.
     """
     event = (ctypes.c_int * 16)(0, 0, signal.SIGKILL)  # struct sigevent: a value of 8 bytes, the signal, SIGEV_SIGNAL
     timer_id = ctypes.c_void_p()

@@ -1,4 +1,4 @@
-"""A sandbox without namespaces or cgroups, for a lab in a container (decision 0307).
+"""A sandbox without namespaces or cgroups, for test clusters that run in a container (decision 0307).
 
 Each program has a `subreaper` as its parent. The processes of the sandbox are the descendants of these subreapers.
 """
@@ -85,7 +85,7 @@ class SubreaperSandbox(Sandbox):
 
     @override
     def _end(self) -> None:
-        """Finish only when all subreapers have exited. One that registers later starts no program."""
+        """Mark the sandbox as ended once all its subreapers have exited."""
         asyncio.get_running_loop().remove_reader(self._handle)
         self._is_ending = True
         self._status.drain()

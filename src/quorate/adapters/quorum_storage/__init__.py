@@ -1,1 +1,1 @@
-"""Adapters for the quorum storage and for light witnesses."""
+"""Adapters for quorum tie-breakers: a shared disk or directory, a file share, or an object store."""

@@ -1,13 +1,12 @@
 """Quorum storage on a shared block device, with SCSI-3 persistent reservations.
 
-A node claims the device by registering its own key and taking the reservation, on all paths. The key's low bits are a
-renewal counter, which the holder increments by re-registering. Another node preempts a key that has stayed unchanged
-for long enough. The device then rejects all writes of the previous holder, so the takeover is safe even if that node
-was only suspended.
+The node that holds the reservation regularly increments a counter in its reservation key. If the key stays unchanged
+for long enough, another node preempts it. The device then rejects all writes of the previous holder, so the takeover is
+safe even if that holder was only suspended.
 
-A node mounts the file system only after taking the reservation, and takes the reservation only if it has no mount of
-the device. To release control, it unmounts and keeps the reservation under a key that any node may preempt immediately.
-So the device always rejects late writes from a node that has lost it (decision 0210).
+A node mounts the file system only after taking the reservation. To release the device, the node unmounts it and
+switches to a special key that any node may preempt immediately. The device stays reserved throughout, so it always
+rejects late writes from earlier holders (decision 0210).
 """
 
 from __future__ import annotations
@@ -39,9 +38,8 @@ CLAIM_ID_MODULUS: Final = 1 << 12
 class ReservationKey(LocalValue):
     """A 64-bit SCSI reservation key, which shows which node holds the quorum disk.
 
-    It has 16 bits for the cluster, 20 for the node, 12 for a random claim ID (`start`) and 16 for the renewal counter,
-    which wraps after some hours. Node numbers are never reused, so they can far exceed the node count. They start at 1:
-    node 0 means that the holder has released the disk.
+    The key has 16 bits for the cluster, 20 for the node number, 12 for a random ID of this acquisition (`start`) and 16
+    for a renewal counter. Node number 0 means that the disk was released.
     """
 
     cluster: int
@@ -64,7 +62,7 @@ class ReservationKey(LocalValue):
         return ReservationKey(self.cluster, self.node, self.start, (self.renewal + 1) % RENEWAL_COUNTER_MODULUS)
 
     def as_released(self) -> ReservationKey:
-        """Return the reservation key that marks the disk as released. It is never 0, which means no key."""
+        """Return the reservation key that marks the disk as released. It is nonzero, because SCSI reads 0 as no key."""
         return ReservationKey(self.cluster, 0, self.start, self.renewal or 1)
 
     def is_same_claim(self, other: ReservationKey) -> bool:
@@ -98,7 +96,7 @@ class QuorumFileSystem(Protocol):
         ...
 
     def detach(self, *, may_write: bool) -> None:
-        """Unmount the file system, if it is mounted. Without `may_write`, discard its unwritten data."""
+        """Unmount the file system, if it is mounted. If `may_write` is False, discard dirty data."""
         ...
 
     def read_progress(self) -> bytes:
@@ -113,8 +111,8 @@ class QuorumFileSystem(Protocol):
 class BlockDeviceStorage:
     """Implements `QuorumStorage` on a shared block device, with SCSI-3 persistent reservations.
 
-    The cluster ID and the Raft position are in the file system, so `evidence` lacks them. `claim` checks both after
-    mounting.
+    The cluster ID and etcd's Raft position are stored in the device's file system. So only `claim`, which mounts the
+    device, can check them.
     """
 
     lock_ends_with_holder = False
@@ -131,9 +129,9 @@ class BlockDeviceStorage:
         return await self.worker.run(self._check)
 
     async def evidence(self) -> ClaimState:
-        """Return which node holds the SCSI reservation, and its renewal counter.
+        """Return which node holds the SCSI reservation, and the renewal counter in that node's key.
 
-        Raises StorageLost, even if the device is only busy on this node, because that would prevent a takeover.
+        Raises StorageLost if the device is unreachable, or if something else on this node is using it.
         """
 
         def probe() -> ReservationKey | None:
@@ -157,9 +155,9 @@ class BlockDeviceStorage:
         newest: RaftPosition,
         known: bool = False,
     ) -> ReservedDevice:
-        """Take or preempt the SCSI reservation, mount the disk, and check that its data is ours and current.
+        """Take or preempt the SCSI reservation, and mount the quorum disk. Raises ClaimRefused and StorageLost.
 
-        Raises ClaimRefused and StorageLost.
+        The claim is refused if the disk's data belongs to another cluster, or is older than the Raft position `newest`.
         """
         first_key = ReservationKey(
             short_cluster_hash(cluster),
@@ -246,9 +244,9 @@ class BlockDeviceStorage:
             reservations.renew(key.number, key.renewed().number)
 
     def release_control(self, key: ReservationKey, *, permanently: bool) -> None:
-        """Unmount the quorum disk. If `key` still holds the reservation, let other nodes take it immediately.
+        """Unmount the quorum disk. If `key` still holds the reservation, let other nodes take over immediately.
 
-        The current key is read from the device, because a renewal may have arrived after its timeout.
+        `key` is compared without its renewal counter, because a renewal that timed out may still have been executed.
         """
         held = None
         with contextlib.suppress(OSError, ScsiError):
@@ -266,7 +264,7 @@ class BlockDeviceStorage:
 
 
 class ReservedDevice:
-    """The handle of a quorum disk whose SCSI reservation this node holds. Implements `QuorumStorageHandle`."""
+    """A quorum disk whose SCSI reservation this node holds. Implements `QuorumStorageHandle`."""
 
     def __init__(self, device: BlockDeviceStorage, key: ReservationKey, claim: StorageClaim, directory: str) -> None:
         self._device = device
@@ -309,7 +307,7 @@ class ReservedDevice:
         return await self._device.worker.run(probe)
 
     async def give_up(self, *, permanently: bool = False) -> None:
-        """Unmount, and let other nodes take the reservation. With `permanently`, remove the reservation."""
+        """Unmount the disk, and mark its reservation as free to take. With `permanently`, remove the reservation."""
         if not self._given_up:  # otherwise, the mount may belong to the next claim
             self._lost = self._given_up = True
             self.descriptors = ()
@@ -317,7 +315,7 @@ class ReservedDevice:
 
 
 def _parse_record(block: bytes) -> tuple[StorageClaim, bool] | None:
-    """Return None if the block was never written. Raises ClaimRefused if it is corrupt."""
+    """Parse the record of the disk's holder. Return None if it was never written. Raises ClaimRefused."""
     try:
         return claim_block.decode(block)
     except claim_block.CorruptClaimBlock as problem:

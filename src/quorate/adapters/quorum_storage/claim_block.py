@@ -1,7 +1,7 @@
-"""Serialize the record of which node holds the quorum storage (its claim) as one disk sector.
+"""Serialize the claim (the record of which node holds the quorum storage) as one checksummed disk sector.
 
-The sector is overwritten in place, which is normally atomic. On some storage a reader can see a torn write, which fails
-the checksum. If a second read fails too, the block is corrupt.
+The sector is overwritten in place, which is not atomic on all storage. So a reader that gets a checksum error must
+retry before it treats the sector as corrupt.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ class CorruptClaimBlock(Exception):
 
 
 def encode(claim: StorageClaim, *, yielded: bool) -> bytes:
-    """Serialize a node's claim on the quorum storage as a checksummed block. Raises ValueError if too large."""
+    """Serialize the record of the quorum storage's holder as one disk sector. Raises ValueError if too large."""
     body = json.dumps(
         [
             *(_VERSION, claim.cluster, claim.node, claim.start, claim.renewal),
@@ -37,7 +37,7 @@ def encode(claim: StorageClaim, *, yielded: bool) -> bytes:
 
 
 def decode(block: bytes) -> tuple[StorageClaim, bool] | None:
-    """Parse a claim on the quorum storage. Return it, and whether its node has released the storage.
+    """Parse the record of the quorum storage's holder. Return the record, and True if the storage was released.
 
     Return None if the block was never written. Raises CorruptClaimBlock.
     """

@@ -1,13 +1,11 @@
 """Quorum storage in a directory on a local file system, NFSv4 or a cluster file system.
 
-The directory holds the files `claim` and `lock` and the subdirectory `member`. The node with the write lock on `lock`
-controls the storage. It is an open file description (OFD) lock whose descriptor the etcd member inherits, so it lasts
-as long as any process can write to the storage.
+The node with the open file description (OFD) lock on the file `lock` holds the storage, and runs an etcd member on it.
+etcd inherits the lock's descriptor, so the lock lasts as long as any process can write to the storage.
 
-Locally, the kernel releases a dead process's lock immediately. A file server releases a dead client's lock only after a
-delay (typically 90 s on NFSv4), and may also release the lock of a live but disconnected client. So network storage may
-be claimed only if the claim has also stayed unchanged for long enough. A holder that cannot write stops its member long
-before that.
+A file server may release the lock of a client that is disconnected but alive. So the holder also keeps updating the
+file `claim`, and on network storage another node takes over only after that file has stopped changing for a timeout. A
+holder that cannot update the file stops its etcd member long before this timeout.
 """
 
 from __future__ import annotations
@@ -195,9 +193,9 @@ class DirectoryStorage:
         return None
 
     def read_claim(self) -> tuple[StorageClaim, bool] | None:
-        """Read the claim file. Return the holder's claim, and whether it has released the quorum storage.
+        """Read the record of the quorum storage's holder. Return it, and True if the storage was released.
 
-        Return None if there is no claim. Raises OSError and CorruptClaimBlock.
+        Return None if there is no record. Raises OSError and CorruptClaimBlock.
         """
         for attempt in range(CLAIM_READ_ATTEMPTS):
             try:
@@ -214,7 +212,7 @@ class DirectoryStorage:
     def write_claim(self, claim: StorageClaim, *, yielded: bool, is_first: bool = False) -> None:
         """Write and fsync the file that records the holder of the quorum storage. Raises OSError.
 
-        It is created only with `is_first`, because an unmount can leave an empty directory at any time.
+        A missing file is created only if `is_first` is True, because it can also mean that the storage was unmounted.
         """
         flags = os.O_RDWR | os.O_NOFOLLOW | os.O_CLOEXEC | (os.O_CREAT if is_first else 0)
         descriptor = os.open(self.path / "claim", flags, 0o600)
@@ -226,7 +224,7 @@ class DirectoryStorage:
 
 
 class LockedDirectory:
-    """The handle of a quorum directory whose lock this node holds. Implements `QuorumStorageHandle`."""
+    """A quorum directory whose lock this node holds. Implements `QuorumStorageHandle`."""
 
     def __init__(self, storage: DirectoryStorage, claim: StorageClaim, lock: int) -> None:
         self._storage = storage
@@ -247,7 +245,7 @@ class LockedDirectory:
         self.claim = renewed
 
     async def has_member(self, name: str) -> bool:
-        """Return True if the etcd member's directory exists. Raises StorageLost if this node's claim is gone."""
+        """Return True if the etcd member's directory exists. Raises StorageLost if this node lost the storage."""
         storage, claim = self._storage, self.claim
 
         def probe() -> bool:
@@ -263,7 +261,7 @@ class LockedDirectory:
         return await storage.worker.run(probe)
 
     async def give_up(self, *, permanently: bool = False) -> None:  # noqa: ARG002 - a folder needs no protection
-        """Record in the claim file, if possible, that this node has released the storage, and unlock it."""
+        """Mark the quorum directory as released if it is still writable, and then unlock it."""
         with contextlib.suppress(StorageLost):
             await self._write(self.claim, yielded=True)
         self._lost = True

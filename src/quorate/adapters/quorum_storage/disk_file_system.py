@@ -1,8 +1,8 @@
 """Mount a quorum disk so that the mount disappears with the processes that use it (decision 0210).
 
-The mount is detached, and is reachable only through a descriptor that the etcd member inherits. The kernel unmounts it
-when the last copy of that descriptor is closed, however the processes exit. No other program can keep it busy, and no
-other mount namespace gets a copy.
+The mount is detached (fsmount(2)): it has no path, and is reachable only through a descriptor that etcd inherits. The
+kernel unmounts the disk when the last copy of that descriptor is closed. So no other program or mount namespace can
+keep the disk busy.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ RAFT_PROGRESS_FILE: Final = "quorate-progress"
 
 
 class DiskFileSystem:
-    """The file system of a quorum disk, as a detached mount, which needs root. Implements `QuorumFileSystem`."""
+    """The file system of a quorum disk, mounted without a mount point (fsmount(2)). Requires root."""
 
     def __init__(self, device: Path) -> None:
         self._device = str(device)
@@ -55,7 +55,7 @@ class DiskFileSystem:
         return str(self._root())
 
     def detach(self, *, may_write: bool) -> None:
-        """Unmount the file system, if it is mounted. Without `may_write`, discard its unwritten data."""
+        """Unmount the file system, if it is mounted. If `may_write` is False, discard dirty data."""
         if not self.descriptors:
             return
         if not may_write:

@@ -1,6 +1,6 @@
-"""Run the blocking I/O of a quorum storage or witness share in one thread, so that a hang is contained.
+"""Run blocking I/O on quorum storage or a witness share in a dedicated thread, with timeouts.
 
-While an operation hangs, further ones fail immediately, so threads do not pile up. Only cleanup is queued.
+While an operation hangs, new operations fail immediately instead of piling up. Only cleanup operations are queued.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class StorageIoThread:
     async def clean_up(self, work: Callable[[], object]) -> None:
         """Queue `work` behind all earlier operations, even hung ones, and ignore storage errors.
 
-        Return when it is done or the storage is unresponsive. Other operations are refused until it is done.
+        Return when `work` is done or the storage is unresponsive. Other operations fail while `work` hangs.
         """
         task = asyncio.get_running_loop().run_in_executor(self._pool, work)
         if self._hangs():

@@ -23,8 +23,8 @@ def open_light_witness(
 ) -> LightWitness:
     """Return the adapter for a file share, S3 or Azure witness, without contacting it. Raises Refused.
 
-    `credentials` is the path of this node's light-witness.toml, which a share does not need. Operations raise
-    WitnessLost after `timeout_s`.
+    `credentials` is the path of the file with the S3 or Azure credentials. The adapter's operations raise WitnessLost
+    after `timeout_s`.
     """
     problems: list[Problem] = []
     address = _collect_problems(problems, lambda: parse_light_witness_address(kind, path))

@@ -1,11 +1,10 @@
 """Get, put and delete objects in an S3 bucket or Azure blob container, with the obstore library.
 
-`put` is conditional on the ETag of the object that it replaces, or on its absence. obstore's retries are disabled, so
-that the caller sees the real result of each request.
+Writes are conditional on the object's ETag. Retries are disabled, so that the caller sees the result of each request.
+Credentials are reloaded after a rejection, so an administrator can rotate them at run time.
 
-obstore's blocking API runs in this module's threads, because its own threads can crash the process at exit (decision
-0036). It is imported on the first request. Rejected credentials are reloaded for the next request, so an administrator
-can rotate them at run time.
+This module calls obstore's blocking API from Python threads, because obstore's own threads can crash the process at
+exit (decision 0036).
 """
 
 from __future__ import annotations
@@ -85,7 +84,7 @@ class Bucket:
         return await self._run(lambda opened: self._get(opened, name))
 
     async def put(self, name: str, content: bytes, *, replaces: str | None) -> str | None:
-        """Write an object if its ETag is still `replaces`, or if it is absent and `replaces` is None.
+        """Write an object only if its current ETag is `replaces`. None means that the object must not exist.
 
         Return the new ETag, or None if the precondition failed.
         """
@@ -96,7 +95,7 @@ class Bucket:
         await self._run(lambda opened: self._remove(opened, name))
 
     async def _run(self, request: Callable[[ObjectStoreClient], T]) -> T:
-        """Run a request in a thread, with a timeout. A thread that overruns it is ended by obstore's timeout."""
+        """Run an object store request in a thread. Raises BucketUnavailable on timeout."""
         try:
             async with asyncio.timeout(self._timeout_s):
                 with use_thread_limiter(self._pool):

@@ -1,8 +1,7 @@
-"""Open a light witness's object store with the obstore library.
+"""Create the obstore client for the S3 or Azure storage that holds the cluster's tie-breaker record.
 
-obstore takes missing settings from the environment. Two nodes with different environments could then use different
-records, and cause split brain. So everything that determines the record's location is set explicitly. Credentials come
-from light-witness.toml, if it has them.
+obstore takes missing settings from environment variables. Two nodes with different environments could then use
+different records, and cause split brain. So every setting that affects the record's location is passed explicitly.
 """
 
 from __future__ import annotations

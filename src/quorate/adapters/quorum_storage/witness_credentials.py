@@ -1,7 +1,7 @@
-"""Read this node's light witness credentials from light-witness.toml (decision 0036).
+"""Read the credentials for an S3 or Azure witness from this node's light-witness.toml (decision 0036).
 
-They are not in the cluster database, because not everyone who can read it, its backups or its history should be able to
-write to the witness.
+The credentials are kept out of the cluster database, so that reading the database or its backups does not give write
+access to the witness.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ def read_credentials(path: Path, kind: Literal["s3", "azure"]) -> ObjectStoreCre
 
 
 def _read_toml(path: Path) -> dict[str, dict[str, str]]:
-    """Return the tables of light-witness.toml. Raises Refused. An error never contains a line of the file."""
+    """Return the tables of light-witness.toml. Raises Refused, without quoting the file's secret content."""
     try:
         # Open the file only once, so that the checked mode and the content belong to the same inode. O_NONBLOCK keeps a
         # FIFO with this name from blocking the node.

@@ -1,13 +1,10 @@
-"""A light witness stored as one object in an S3 bucket or Azure blob container (decision 0036).
+"""A tie-breaker record (light witness) in an S3 bucket or Azure blob container (decision 0036).
 
-`swap` is a compare-and-swap: it reads the object, compares it, and writes on the condition that the ETag is unchanged
-or the object still absent. So a request that executes after its sender gave up cannot overwrite a newer record.
+The record is updated by compare-and-swap on its ETag, so a delayed request cannot overwrite a newer record. If the
+outcome of a write is unknown, the node reads the record again. A random ID in the record shows whose write succeeded.
 
-If a write's outcome is unknown, or its precondition fails, `swap` reads the object again. Each record has the random
-name of its swap, so a node recognizes its own.
-
-Some object stores accept conditional writes but ignore the condition, which would cause split brain. So `check` tests
-the conditions, with single and concurrent writes.
+Some object stores silently ignore the condition of a write, which would cause split brain. So `check` tests conditional
+writes with a temporary object.
 """
 
 from __future__ import annotations

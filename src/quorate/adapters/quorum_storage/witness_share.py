@@ -1,11 +1,10 @@
-"""A light witness on a mounted SMB or NFS share (any version, but not a file-sync service).
+"""A tie-breaker record (light witness) on a mounted SMB or NFS share. File-sync services are not supported.
 
-It needs no locks. The first `swap` creates the cluster's directory on the share. The share's own directory is never
-created: if it is missing, the witness is lost, not empty. Generation n of the record is a directory `generation-n` with
-one file, and only the highest generation counts.
+Version n of the record is a directory `generation-n` with one file, and the highest version is the current one. To
+write a version, a node fills a temporary directory and renames it. Renaming onto a non-empty directory fails, so
+exactly one of several concurrent writers wins, without locks.
 
-A node writes a generation under a temporary name, and then renames it. Renaming onto a non-empty directory fails, so
-exactly one of several writers wins, even if the share returned a stale listing. Only the last few generations are kept.
+If the share's directory is missing, the witness counts as unreachable, not as empty.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ class FileShareWitness:
         self._worker = StorageIoThread(str(share), timeout_s)
 
     async def check(self) -> tuple[Problem, ...]:
-        """Return problems if the share is missing, is read-only, or lacks the exclusive rename that `swap` needs."""
+        """Return problems if the share is missing, is read-only, or lets a rename replace a non-empty directory."""
         try:
             return await self._worker.run(self._check)
         except StorageLost as lost:

@@ -1,7 +1,7 @@
 """Build SCSI persistent reservation commands and parse the responses (SPC-4 sections 5.9, 6.13, 6.14).
 
-Keys are 64-bit numbers, and 0 means *no key*. Each path to the device registers its own key. One path holds the
-reservation, whose type says which paths may write. All paths may read.
+Reservation keys are 64-bit numbers, and 0 means no key. A key is registered separately for each I/O path from a machine
+to the disk. The reservation type determines which of these paths may write.
 """
 
 from __future__ import annotations
@@ -153,7 +153,7 @@ def decode_sense(sense: bytes) -> tuple[int, int]:
 
 
 def was_executed(response: ScsiResponse, what: str) -> bool:
-    """Return True if the command succeeded, and False if it must be retried. Otherwise raise ScsiError."""
+    """Return True if a SCSI command succeeded, and False after a transient error. Other errors raise ScsiError."""
     match response.status:
         case ScsiStatus.GOOD:
             return True

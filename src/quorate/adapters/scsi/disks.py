@@ -29,7 +29,7 @@ class DiskPath(ScsiTransport, Protocol):
     """One I/O path from this machine to a (multipath) SCSI disk. All methods raise OSError."""
 
     def disable(self) -> None:
-        """Take the path out of use for I/O, and wait until it is idle. It still carries SCSI commands."""
+        """Fail this multipath path for I/O, and wait for its pending writes. Reservation commands still work."""
         ...
 
     def enable(self) -> None:
@@ -64,10 +64,10 @@ class DiskNotReservable(OSError):
 
 
 def open_disk(disk: str, *, timeout_s: float, exclusive: bool = False) -> Disk:
-    """Open a whole disk, with `timeout_s` as the command timeout. Raises DiskNotReservable and OSError.
+    """Open a whole disk, with `timeout_s` as the SCSI command timeout. Raises DiskNotReservable and OSError.
 
-    An `exclusive` open fails while this machine uses the disk. Close the disk soon: after a new iSCSI login, the same
-    name refers to a new device.
+    With `exclusive`, the open fails if this machine is using the disk. Do not keep the disk open for long: a new iSCSI
+    login creates a new device under the same name.
     """
     status = Path(disk).stat()
     if not stat.S_ISBLK(status.st_mode):
@@ -98,7 +98,7 @@ def multipath_paths(disk: str, sysfs_path: Path) -> list[Path] | None:
 
 
 def _dm_uuid(sysfs_path: Path) -> str:
-    """Return the device-mapper UUID, whose prefix names the creator, or "" for other devices."""
+    """Return a device's device-mapper UUID, such as `mpath-...` or `LVM-...`, or "" if it has none."""
     with contextlib.suppress(FileNotFoundError):
         return (sysfs_path / "dm/uuid").read_text().strip()
     return ""

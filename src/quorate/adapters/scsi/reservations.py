@@ -1,4 +1,4 @@
-"""Read and change a device's persistent reservations over one path. Every operation is idempotent."""
+"""Read and change a SCSI disk's persistent reservations over one I/O path. Every operation is idempotent."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ MAX_COMMAND_ATTEMPTS: Final = 8
 
 
 class ReservationClient:
-    """Reads and changes the reservation of one device over one path. All methods raise OSError and ScsiError."""
+    """Reads and changes a SCSI disk's reservation over one I/O path. All methods raise OSError and ScsiError."""
 
     def __init__(self, transport: ScsiTransport, reservation_type: ReservationType = ReservationType.HOLDER) -> None:
         self._transport = transport
@@ -36,14 +36,14 @@ class ReservationClient:
         return commands.decode_reservation(response.data)
 
     def keys(self) -> tuple[int, ...]:
-        """Return the registered keys, one for each path to the device."""
+        """Return the registered reservation keys. A key appears once for each I/O path that registered it."""
         command = commands.read_keys_command()
         return commands.decode_keys(
             self._try(lambda: self._transport.receive(command, commands.PR_IN_ALLOCATION_BYTES), "read keys").data
         )
 
     def register(self, key: int) -> None:
-        """Register a key for this path, replacing any previous one. Key 0 unregisters."""
+        """Register a reservation key for this I/O path, replacing any previous key. Key 0 unregisters."""
         self._send(ServiceAction.REGISTER_AND_IGNORE, 0, key)
 
     def change_key(self, key: int, new_key: int) -> None:
@@ -62,10 +62,10 @@ class ReservationClient:
         self._send(ServiceAction.RELEASE, key, 0)
 
     def preempt(self, key: int, victim: int) -> None:
-        """Take the reservation from the key `victim`, and remove its registrations.
+        """Take the SCSI reservation from the key `victim`, and unregister that key.
 
-        Also abort its outstanding commands, if the device supports that. Raises ReservationConflict if `key` is not
-        registered.
+        The victim's outstanding commands are aborted if the device supports that. Raises ReservationConflict if `key`
+        is not registered.
         """
         try:
             self._send(ServiceAction.PREEMPT_AND_ABORT, key, victim)
@@ -73,7 +73,7 @@ class ReservationClient:
             self._send(ServiceAction.PREEMPT, key, victim)
 
     def preempt_without_abort(self, key: int, previous_key: int) -> None:
-        """Take the reservation from another path of this node, like `preempt` but without aborting commands."""
+        """Move the SCSI reservation here from another multipath path of this node, without aborting commands."""
         self._send(ServiceAction.PREEMPT, key, previous_key)
 
     def _send(self, action: ServiceAction, key: int, new_key: int) -> None:

@@ -1,11 +1,10 @@
-"""Reserve a shared disk for this node, on all its paths (decision 0264).
+"""Take and keep the SCSI persistent reservation of a shared disk for this node (decision 0264).
 
-A single-path disk accepts writes only from the reservation holder. A multipath disk must accept them from every
-registered path, so three rules keep a previous owner out:
+A multipath disk accepts writes from every path with a registered key. Three rules keep a previous owner out:
 
-1. A new owner removes every other key before it writes.
-2. A node that uses the disk registers a path only while this path is disabled.
-3. It enables the path only if it still holds the reservation afterwards. Then rule 1 removes this key, too.
+1. A new owner removes all other keys before it writes.
+2. A node that is already using the disk disables a path for I/O before it registers its key on that path.
+3. The node re-enables the path only if it still holds the reservation. Any later owner then removes the key by rule 1.
 """
 
 from __future__ import annotations
@@ -40,19 +39,19 @@ class SharedDisk:
         return self._on_any(ReservationClient.reservation)
 
     def keys(self) -> tuple[int, ...]:
-        """Return the registered keys, one for each path of each machine."""
+        """Return the registered reservation keys, one entry for each I/O path of each machine."""
         return self._on_any(ReservationClient.keys)
 
     def working_path(self) -> ReservationClient:
-        """Return the reservation interface of a disk path that is known to work."""
+        """Return a reservation client for one of the disk's I/O paths that has just responded."""
         self.reservation()
         return self._over(self._working()[0])
 
     def take(self, key: int, previous: int) -> None:
-        """Register `key`, and preempt the SCSI reservation of `previous`, or reserve the disk if that is 0.
+        """Register `key` and take the SCSI reservation. `previous` is the key to preempt, or 0 for none.
 
-        Nothing on this node may write to the disk until this call returns. Raises ReservationConflict, and unregisters
-        `key`, if another key has taken the reservation in the meantime.
+        Nothing on this node may write to the disk until this call returns. If another node wins the reservation, this
+        call unregisters `key` and raises ReservationConflict.
         """
         self._on_each(lambda path: path.register(key))
         with contextlib.suppress(ReservationConflict):
@@ -66,7 +65,7 @@ class SharedDisk:
         _try_each(self._working(), lambda path: path.enable())
 
     def verify_reservation(self, key: int) -> bool:
-        """Return True if `key` still holds the SCSI reservation. If so, also register it on paths that lack it."""
+        """Return True if `key` still holds the SCSI reservation. If so, register it on new multipath paths too."""
         try:
             if self._is_multipath:
                 self.renew(key, key)
@@ -76,9 +75,9 @@ class SharedDisk:
         return self.reservation().key == key
 
     def renew(self, key: int, new_key: int) -> None:
-        """Replace `key` with `new_key`, and register the paths that have no key yet.
+        """Replace the reservation key `key` with `new_key`, also on multipath paths that have no key yet.
 
-        Raises ReservationConflict if `key` does not hold the reservation any more.
+        Raises ReservationConflict if `key` no longer holds the reservation.
         """
         if not self._is_multipath:
             self._on_any(lambda path: path.change_key(key, new_key))
@@ -96,7 +95,7 @@ class SharedDisk:
         _try_each((path for path in self._working() if path not in unregistered), lambda path: path.enable())
 
     def release(self, key: int) -> None:
-        """Release the SCSI reservation if `key` holds it, and unregister `key`. This node must no longer write."""
+        """Release the SCSI reservation if `key` holds it, and unregister `key`. Stop all writes before calling this."""
         try:
             with contextlib.suppress(ReservationConflict):
                 if self._is_multipath:  # this also removes the key of paths that have failed
@@ -107,11 +106,11 @@ class SharedDisk:
             self.enable_paths()
 
     def enable_paths(self) -> None:
-        """Reinstate the multipath paths that were disabled for lack of a key. This node must not be writing."""
+        """Re-enable the multipath paths that had no reservation key. Call this only while this node is not writing."""
         _try_each(self._paths, lambda path: path.enable())
 
     def _preempt_other_keys(self, key: int) -> bool:
-        """Return True as soon as only this node can write, or False if `key` does not hold the reservation."""
+        """Preempt all other keys, so that only this node can write. Return False if that fails."""
         for _ in range(MAX_PREEMPT_ROUNDS):
             if self.reservation() != Reservation(key, self._reservation_type):
                 return False
@@ -123,9 +122,9 @@ class SharedDisk:
         return False
 
     def _require_reservation(self, key: int) -> None:
-        """Raise ReservationConflict unless `key` holds the reservation.
+        """If `key` does not hold the reservation, unregister it and raise ReservationConflict.
 
-        Remove the key first, because it would permit writes.
+        A key that stayed registered would still permit writes to a multipath disk.
         """
         if self.reservation().key != key:
             self._on_each(lambda path: path.change_key(key, 0))
@@ -149,7 +148,7 @@ class SharedDisk:
         raise next(reversed(self._failed.values()), OSError("the disk has no path"))
 
     def _on_registered(self, step: Callable[[ReservationClient], None]) -> None:
-        """Call `step` on the first disk path that accepts it. Raises ReservationConflict if none does."""
+        """Run `step` on the first I/O path whose key the disk accepts. Raises ReservationConflict if there is none."""
         for path in self._working():
             with contextlib.suppress(OSError, ScsiError):
                 self._on_any(step, [path])
@@ -172,7 +171,7 @@ class SharedDisk:
         return refused
 
     def _require_path(self) -> None:
-        """Raise the last error if every path has failed."""
+        """Raise the most recent error if all I/O paths to the disk have failed."""
         self._on_any(lambda _: None)
 
 

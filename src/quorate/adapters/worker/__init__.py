@@ -1,1 +1,1 @@
-"""The worker process, its supervisor in the daemon, and the channel between them."""
+"""Worker processes, which run expensive API requests outside the daemon."""

@@ -1,7 +1,7 @@
-"""Pass jobs and their results over a socket pair.
+"""Pass jobs and their results between the daemon and a worker process, over a socket pair.
 
-Both ends run the same release as the same user, so the messages are pickles. Pickle reads and writes 64 KiB frames and
-releases the GIL between them, so a large message does not stall the daemon's event loop.
+Messages are pickled, which is safe because both processes run the same code as the same user. Pickle releases the GIL
+between 64 KiB frames, so a large message does not stall the daemon's event loop.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ def _outcome_of(call: Callable[[], object]) -> CallOutcome:
 
 
 class _Channel:
-    """One end of the daemon's socket to a worker. Messages strictly alternate, so buffering is safe."""
+    """One end of the socket between the daemon and a worker process. The two ends take turns sending."""
 
     def __init__(self, connection: socket.socket) -> None:
         self._connection = connection
@@ -121,10 +121,9 @@ def serve_jobs(connection: socket.socket) -> None:
 
 
 async def submit_job(connection: socket.socket, job: Callable[[], object]) -> CallOutcome:
-    """Send a job to a worker process, serve its calls back into the daemon, and return its outcome.
+    """Run a job in a worker process, handle the job's callbacks to the daemon, and return its outcome.
 
-    Raises ChannelClosed. After an error or a cancellation, close the worker's socket, which also ends this call's
-    thread.
+    Raises ChannelClosed. After an error or a cancellation, the caller must close `connection`, or a thread leaks.
     """
     loop, channel = asyncio.get_running_loop(), _Channel(own := connection.dup())
     charge, ended = cpu_time_callback.get(), asyncio.Event()

@@ -1,4 +1,4 @@
-"""Start a worker process on demand. Kill it at a limit, on cancellation, and when it is idle."""
+"""Start a worker process on demand. Kill it if a job times out or is cancelled, or after an idle timeout."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ log: Final = logging.getLogger("quorate.api")
 
 
 class WorkerLimits(LocalValue):
-    """Resource limits of a worker. `time_s` applies to each job, and separately to its wait in the queue."""
+    """A worker process's resource limits. A job may wait up to `time_s` in the queue, and then run for `time_s`."""
 
     time_s: float = 60.0
     memory_mib: int = 512

@@ -1,4 +1,4 @@
-"""The worker process. Its arguments are its name, its socket, its nice value and its memory limit in bytes."""
+"""The entry point of a worker process. Arguments: name, socket descriptor, nice value, memory limit in bytes."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Handlers for the routes that need more than one command or query of `control`."""
+"""API handlers for the routes that need more than a single call into the `control` package."""

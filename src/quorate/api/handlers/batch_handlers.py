@@ -1,7 +1,6 @@
-"""Batches several changes into one transaction with one preview.
+"""Commits several API requests as one transaction, with one dry run for all of them.
 
-Each change is given as the request that would make it alone, and gets the same validation. Each change sees the writes
-of the changes before it.
+Each request in the batch is validated as if it were sent alone, but sees the writes of the requests before it.
 """
 
 from __future__ import annotations
@@ -122,10 +121,9 @@ def batch_handler(routes: Iterable[BatchableRoute]) -> Callable[[ApiCall[BatchRe
 
 
 def _require_untouched_resource(view: ClusterView, request: ChangeRequest, changed: set[str]) -> None:
-    """Raise Refused if the request changes properties of a resource that an earlier one in the batch touches.
+    """Raise Refused if the request sets properties of a resource that the same batch has already changed.
 
-    The resource type validates new properties against the current ones, which would be stale. `changed` holds the ids
-    of the touched resources.
+    The new properties would be validated against stale ones. `changed` holds the IDs of the resources changed so far.
     """
     kind, *names = [unquote(part).casefold() for part in request.path.split("/", 4)[2:4]] or [""]
     spec = find_resource(view, names[0], []) if kind == "resources" and names else None
@@ -146,7 +144,7 @@ def _route_of(known: Iterable[BatchableRoute], request: ChangeRequest) -> tuple[
 
 
 def _require_roles(call: ApiCall[BatchRequest], routes: Iterable[BatchableRoute | None]) -> None:
-    """Raise Refused, listing each change that the caller may not make. Runs before any name lookup."""
+    """Raise Refused, listing each request of the batch for which the caller lacks the required role."""
     problems = list[Problem]()
     for number, route in enumerate(routes):
         try:
@@ -240,10 +238,10 @@ def _with_change_index(number: int, problems: Iterable[Problem]) -> list[Problem
 
 
 def _all_met(view: ClusterView, parts: list[_BatchItem], done: list[ChangeResult]) -> WaitCondition:
-    """Return the condition that every change has taken effect.
+    """Return a wait condition that is met when every change in a batch has taken effect.
 
-    On a retried request, the results of the committed changes are no longer known. Group changes are then resolved by
-    group name. Other changes are reported as pending.
+    If the client retried an already committed batch, the results in `done` are missing. Groups are then looked up by
+    name, and changes to other objects are reported as pending.
     """
     if len(done) != len(parts):
         parts = [part for part in parts if part.until not in {None, until_committed}]

@@ -1,4 +1,4 @@
-"""Handlers for cluster, quorum, resource and fence device routes that need more than one call."""
+"""API handlers for the cluster, quorum, resources and fence devices."""
 
 from __future__ import annotations
 

@@ -106,7 +106,7 @@ async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> Chang
 async def _plan_and_commit(
     call: ApiCall[ConfigurationRequest], given: ApplyInput, content: ParsedConfigurationFile
 ) -> ChangeResponse:
-    """Apply one configuration file at a time, because each commit invalidates all other plans."""
+    """Plan and commit a configuration file under a lock, because a concurrent commit would invalidate the plan."""
     try:
         async with asyncio.timeout(PLAN_LOCK_TIMEOUT_S):
             await call.context.plan_lock.acquire()
@@ -122,9 +122,9 @@ async def _plan_and_commit(
 
 
 async def _already_running(call: ApiCall[ConfigurationRequest], wanted: Configuration) -> dict[str, RunningProbeResult]:
-    """Return where the file's new resources are already running, by `GROUP/NAME`.
+    """Return the nodes on which each new resource of a configuration file already runs, by `GROUP/NAME`.
 
-    Groups that stay offline are skipped: an imported file is applied while the old cluster still runs them.
+    Groups that will stay offline are skipped, because during a migration the old cluster still runs them.
     """
     view, found = call.context.view, dict[str, RunningProbeResult]()
     for group_name, group in wanted.groups.items():

@@ -27,9 +27,9 @@ _OWNERS: Final[dict[type[Value], str]] = {GroupEntry: "group", AlertReceiverEntr
 
 
 def read_configuration(text: str) -> tuple[Configuration, ParsedConfigurationFile]:
-    """Parse a configuration file. Return the configuration, and the raw content with lines and problems.
+    """Parse a configuration file. Return the configuration, and the raw data with line numbers and errors.
 
-    Invalid parts are left out of the configuration, so that the rest can still be checked. Raise Refused if a problem
+    Invalid parts are left out of the configuration, so that the rest can still be checked. Raise Refused if an error
     makes the rest of the file unreadable.
     """
     content = parse_configuration_file(text)
@@ -78,7 +78,7 @@ class _Reader:
         self.warnings: list[Problem] = []
 
     def with_current_names(self, owner: str, values: Mapping[str, Any], path: str) -> dict[str, Any]:
-        """Replace deprecated property names, with a warning. One whose new name is also given is refused later."""
+        """Replace deprecated property names with current ones, and warn. If both names are given, keep both."""
         self.warnings += deprecation_warnings(owner, values, path)
         names = {key: current_property_name(owner, key) for key in values}
         return {key if name in values else name: values[key] for key, name in names.items()}
@@ -102,9 +102,9 @@ class _Reader:
         return {name: entry for name, entry in found if entry is not None}
 
     def entry(self, kind: type[ValueT], entry: Mapping[str, Any], path: str) -> ValueT | None:
-        """Parse one object of the configuration file. Record its problems and return None if it is invalid.
+        """Parse one object of the configuration file. If it is invalid, record the errors and return None.
 
-        If `kind` has a `settings` field, every key that is not one of its fields goes there.
+        If the type `kind` has a `settings` field, all unknown keys are collected in that field.
         """
         fields = entry = self.with_current_names(_OWNERS.get(kind, ""), entry, path)
         if "settings" in kind.__struct_fields__:

@@ -23,7 +23,7 @@ from quorate.model.resources.node_overrides import effective_values
 async def start_or_poll_database_job(call: ApiCall[DatabaseJobRequest]) -> DatabaseJobStatus:
     """Start or poll a job on one node that backs up or restores a user's database, or lists its backups.
 
-    A restore only creates a new data directory. The database uses it after a separate `adopt` request.
+    A restore only creates a new data directory. A separate `adopt` request switches the database to that directory.
     """
     context, request = call.context, call.body
     spec = database_resource_of(context.view, request.group)

@@ -16,7 +16,7 @@ from quorate.schema.drills import NewDrill
 async def start_drill(call: ApiCall[NewDrill]) -> ChangeResponse:
     """Inject a failure, provided that no group would stay offline.
 
-    A preview shows the effects of the failure. Its warnings say why the drill would be refused now.
+    A preview shows the effects of the failure, and reports as warnings any reasons for refusing the drill.
     """
     found = [] if call.committed is not None else await _check_drill(call)  # a committed drill is not checked again
     if found and not call.is_preview:
@@ -32,7 +32,7 @@ async def start_drill(call: ApiCall[NewDrill]) -> ChangeResponse:
 
 
 async def _check_drill(call: ApiCall[NewDrill]) -> list[Problem]:
-    """Return the reasons against starting the drill now. Runs in a worker: the simulation takes a second."""
+    """Simulate a failover drill in a worker process, and return the reasons against starting the drill now."""
     context = call.context
     current, wall_s = context.view.copy_with_writes(()), context.wall_time_s()
     drill = drills.build_drill(current, call.body, call.change_context())

@@ -1,4 +1,4 @@
-"""Handlers for group and resource routes that need more than one command."""
+"""API handlers for groups, resources and resource types."""
 
 from __future__ import annotations
 

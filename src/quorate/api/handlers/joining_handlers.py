@@ -111,7 +111,7 @@ async def join_as_witness(call: ApiCall[WitnessJoinRequest]) -> WitnessJoinRespo
 
 
 async def renew_witness_keys(call: ApiCall[WitnessKeysRequest]) -> WitnessCertificates:
-    """Issue a witness host a certificate signed with the current keys. The host is identified by its public key."""
+    """Issue a new certificate to a witness host after a key rotation. The host is identified by its public key."""
     context, request = call.context, call.body.certificate_request
     key_hash = context.signer.request_key_hash(request)
 
@@ -129,7 +129,7 @@ async def renew_witness_keys(call: ApiCall[WitnessKeysRequest]) -> WitnessCertif
 async def compare_witness_log(call: ApiCall[WitnessLogPosition]) -> WitnessLogPosition:
     """Return the newest Raft log position that this node has recorded for a witness host's etcd member.
 
-    This works without the cluster database, which may need that member's vote.
+    This works without quorum, because the cluster may need the witness's vote to regain quorum.
     """
     log, context = RaftLogPosition(call.body.member, call.body.last_entry), call.context
     note = call.body.in_use and witnesses.is_active_witness(context.view, call.caller.key)

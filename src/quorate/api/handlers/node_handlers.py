@@ -1,4 +1,4 @@
-"""Handlers for node routes that need more than one command or query."""
+"""API handlers that stop, restart, fence and evict nodes, and report their heartbeat connectivity."""
 
 from __future__ import annotations
 
@@ -40,9 +40,8 @@ async def get_shared_keys(call: ApiCall[NoInput]) -> KeysResponse:
 async def stop_node(call: ApiCall[NoInput]) -> ChangeResponse:
     """Stop a node: its groups move away, then it leaves the cluster.
 
-    The request is forwarded to the target node, which responds before it has stopped. If the caller sent the request to
-    another node, that node can wait for the stop. Any node can be stopped, including the last one, a node without a
-    majority, and a node that is not currently a member.
+    The target node responds before it has stopped. To wait for the stop, send the request to another node. Any node can
+    be stopped, even the last one, or one without quorum.
     """
     try:
         changed = await call.run_change(
@@ -93,8 +92,7 @@ async def fence_node(call: ApiCall[NoInput]) -> ChangeResponse:
 async def evict_node(call: ApiCall[EvictRequest]) -> ChangeResponse:
     """Remove a node from the cluster permanently.
 
-    If the request goes to the evicted node itself, it responds before it is removed. Any other node can wait for the
-    removal.
+    To wait for the removal, send the request to another node. The evicted node itself responds before it is removed.
     """
     own = node_name(call.context.view, call.context.node)
     return await call.run_change(

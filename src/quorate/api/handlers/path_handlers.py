@@ -1,4 +1,4 @@
-"""Handlers that warn if a change names a file path that is unsafe for root to use."""
+"""API handlers for alert receivers, and a warning for configured file paths that are unsafe for root to use."""
 
 from __future__ import annotations
 

@@ -52,7 +52,7 @@ async def run_preflight(call: ApiCall[ResourcePreflightRequest]) -> ResourcePref
 async def check_properties(
     call: ApiCall[Any], type_name: str, given: Mapping[str, PropertyValue], current: ResourceSpec | None
 ) -> list[Problem]:
-    """Validate a new or changed resource's properties on all possible owners, if its type supports that."""
+    """Validate a resource's new properties on its possible owners, if the resource type has such a check."""
     view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
     if (
         manifest is None
@@ -68,7 +68,7 @@ async def check_properties(
 
 
 async def check_disks(call: ApiCall[Any], new: ResourcePreflightRequest) -> list[Problem]:
-    """Run the preflight checks of a new replicated disk, whose first start writes to disks. Return errors."""
+    """Return the preflight errors of a new DRBD resource, whose first start would write to its backing disks."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.is_pair or len(new.possible_owners) != 2:
         return []
@@ -112,10 +112,10 @@ async def _query_nodes(
 async def check_systemd_unit(
     call: ApiCall[Any], new: ResourcePreflightRequest, violations: Sequence[Problem] = ()
 ) -> Sequence[Problem]:
-    """Return an error if no possible owner has the new resource's systemd unit, otherwise `violations`.
+    """Return an error if no possible owner has a usable systemd unit for a new resource, else `violations`.
 
-    `violations` are this node's validation results. Other nodes are queried only if it has warnings, or if the possible
-    owners are restricted.
+    `violations` are the results of validating the resource on this node. Other nodes are queried only if `violations`
+    has warnings, or if the resource restricts its possible owners.
     """
     unit = unit_name_of_type(new.type)
     if not unit or has_errors(violations) or not (violations or new.possible_owners):
@@ -133,7 +133,7 @@ async def check_systemd_unit(
 
 
 async def find_already_running(call: ApiCall[Any], new: ResourcePreflightRequest) -> RunningProbeResult:
-    """Return the nodes on which a new resource's service already runs, if its type forbids two instances."""
+    """Return the nodes on which a new resource is already running. Only types that must not run twice are probed."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.must_not_run_twice:
         return RunningProbeResult()

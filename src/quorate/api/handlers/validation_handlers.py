@@ -61,7 +61,7 @@ async def validate_cluster(call: ApiCall[NoInput]) -> ValidationReport:
 async def validate_joining_machines(call: ApiCall[JoinValidationRequest]) -> JoinValidationResponse:
     """Check whether machines could join the cluster, and have all nodes send probe packets to them.
 
-    Nothing is changed. `quorate validate --join` measures the opposite direction.
+    Nothing is changed. `quorate validate --join` also tests the direction from the machines to the nodes.
     """
     context, plan = call.context, call.body.plan
     refusals = join_problems_by_machine(context, call.body.machines)

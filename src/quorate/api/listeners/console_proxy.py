@@ -1,8 +1,7 @@
-"""The TLS proxy between browsers and this node's console.
+"""The TLS proxy between browsers and this node's web console, which is started on demand.
 
 The daemon terminates TLS and relays the bytes to the console's Unix socket. So the console needs no private key, and a
-bug in it cannot leak a cluster key. The console reads the browser's address from the name of the connecting socket. It
-is started on demand.
+bug in the console cannot leak one. The proxy passes on the browser's address in the name of its client socket.
 """
 
 from __future__ import annotations
@@ -52,7 +51,7 @@ class ConsoleProxy:
     def __init__(self, console: Path, user_id: int, start_console: Callable[[], None]) -> None:
         """Proxy to the web console's Unix socket `console`, whose listener must run as `user_id`.
 
-        `start_console` is called if nothing listens there. It returns before the console has started.
+        If nothing listens on the socket, the proxy calls `start_console`, which must not wait for the start.
         """
         self._console, self._user_id, self._start_console = console, user_id, start_console
         self.start_has_failed = False
@@ -65,7 +64,7 @@ class ConsoleProxy:
         self._unidentified = UnauthenticatedConnections(lambda: ())
 
     async def listen(self, endpoint: tuple[str, int], certificate: Path, key: Path) -> None:
-        """Listen on an endpoint with this certificate, or replace its certificate. Raises OSError."""
+        """Listen on `endpoint` with this certificate. If already listening, switch to it. Raises OSError."""
         self._certificates[endpoint] = _browser_tls_context(certificate, key)
         if endpoint in self._servers:
             return

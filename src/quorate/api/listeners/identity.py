@@ -1,4 +1,4 @@
-"""Authenticates the caller once per connection, when it is opened.
+"""Authenticates the API caller once per connection, when the connection is opened.
 
 uvicorn exposes neither the client certificate nor the peer of a Unix socket to the application. So
 `AuthenticatingProtocol` stores the caller in the connection state, which every request on the connection carries.
@@ -48,10 +48,10 @@ class TlsPaths(LocalValue):
 
 
 def server_tls_context(paths: TlsPaths) -> ssl.SSLContext:
-    """Return the TLS context for mutual TLS.
+    """Return the API server's TLS context for mutual TLS.
 
-    The client certificate is optional, because a joining machine has none. Only the routes for such machines accept
-    unauthenticated clients.
+    The client certificate is optional, because a machine that is joining the cluster has none yet. Routes that are not
+    meant for such machines reject clients without a certificate.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
@@ -98,7 +98,7 @@ class AuthenticatingProtocol(RequestTimeoutProtocol):
 
     @override
     def connection_lost(self, exc: Exception | None) -> None:
-        """Tell the running request that the client has gone, and cancel the timer that references this object."""
+        """Notify the running request that the client has disconnected, and cancel the authentication timeout."""
         self._closed.set()
         super().connection_lost(exc)
         if self._unauthenticated_timer is not None:

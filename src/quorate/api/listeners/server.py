@@ -1,7 +1,7 @@
 """The REST server: mutual TLS on the node's addresses, and a Unix socket for local root.
 
-It runs in the daemon's event loop and handles no signals. This module opens the sockets itself and attaches uvicorn's
-HTTP protocol, because each kind of socket authenticates callers differently.
+The server runs in the daemon's event loop. It opens the sockets itself instead of leaving that to uvicorn, because each
+kind of socket authenticates callers differently.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class ApiServer:
     ) -> tuple[Problem, ...]:
         """Open all sockets of the REST server.
 
-        Return a problem for each socket that could not be opened. Such a failure never stops a node (promise 3).
+        Return a problem for each socket that could not be opened. The node keeps running without that socket.
         """
         self._context, self._paths = context, tls
         self._forwarder = Forwarder((tls.certificate, tls.key) if tls is not None else None, context.paths)
@@ -116,9 +116,9 @@ class ApiServer:
                 context.load_verify_locations(self._paths.node_ca)
 
     async def listen_for_cluster(self, endpoints: Iterable[tuple[str, int]], certificate: Path, key: Path) -> None:
-        """Listen on the cluster's virtual IPs with the shared certificate. Raises OSError.
+        """Listen on the cluster's virtual IPs, with the certificate that all nodes share. Raises OSError.
 
-        The node binds before it holds the address, so clients are served as soon as the address moves here.
+        The node binds each IP before owning it, so clients are served as soon as the IP moves to this node.
         """
         if self._config is None or self._paths is None or self._unauthenticated is None:
             return
@@ -183,7 +183,7 @@ class ApiServer:
         return await self.listen(tcp)
 
     async def listen(self, endpoints: Iterable[tuple[str, int]]) -> list[Problem]:
-        """Listen on more of this node's addresses. Return a problem for each endpoint that is not usable yet."""
+        """Listen on additional addresses. Return a problem for each that fails, and retry it in the background."""
         config, unauthenticated, missing = self._config, self._unauthenticated, dict[tuple[str, int], Problem]()
         if config is None or unauthenticated is None:
             return []  # this server has no TLS

@@ -1,8 +1,8 @@
-"""Limits the number of network connections that have not presented a certificate.
+"""Limits the number of network connections that have not presented a certificate, to bound memory use.
 
-An unauthenticated client can open any number of connections, and each takes memory. A new connection is never refused,
-because it may come from an administrator. Instead the server closes the oldest unauthenticated connection, preferably
-from the same source. An administrator presents a certificate within milliseconds, and then no longer counts.
+A new connection is never refused, because it may come from an administrator. Instead the server closes the oldest
+unauthenticated connection, preferably one from the same IP address. A connection stops counting against the limit as
+soon as it presents a certificate.
 """
 
 from __future__ import annotations
@@ -37,9 +37,9 @@ _IPV6_FREEBIND: Final = 78
 
 
 class UnauthenticatedConnections:
-    """Tracks the connections, across all sockets, that have not presented a certificate.
+    """Tracks the connections, across all listening sockets, that have not presented a certificate.
 
-    `nodes` returns the addresses of the cluster's nodes. Connections from these are closed last.
+    `nodes` returns the addresses of the cluster's nodes. At the limit, connections from nodes are closed last.
     """
 
     def __init__(self, nodes: Callable[[], Container[str]]) -> None:
@@ -62,7 +62,7 @@ class UnauthenticatedConnections:
         self._open = [known for known in self._open if known[0].fileno() != descriptor]
 
     async def close_all(self) -> None:
-        """Close all tracked connections at shutdown. asyncio loses track of them during the handshake."""
+        """Close all unauthenticated connections at shutdown. asyncio does not close those still in the handshake."""
         for known in list(self._open):
             self._disconnect(known)
         for _ in range(CLOSE_LOOP_ITERATIONS):
@@ -75,23 +75,22 @@ class UnauthenticatedConnections:
 
 
 class CountingListener(socket.socket):
-    """A listening socket that counts each connection before TLS allocates memory for it."""
+    """A listening socket that applies the limit on unauthenticated connections before the TLS handshake."""
 
     unauthenticated: UnauthenticatedConnections | None = None
 
     @override
     def listen(self, backlog: int = ACCEPT_BACKLOG, /) -> None:
-        """Listen with a backlog of `ACCEPT_BACKLOG`.
+        """Listen with a backlog of `ACCEPT_BACKLOG`, ignoring `backlog`.
 
-        `backlog` is ignored. It is small because asyncio also uses it as the number of accepts per event loop
-        iteration.
+        asyncio passes a small `backlog`, because it uses the same number to limit the accepts per event loop iteration.
         """
         del backlog
         super().listen(ACCEPT_BACKLOG)
 
     @override
     def accept(self) -> tuple[socket.socket, Any]:
-        """Accept a connection and count it."""
+        """Accept a connection, and track it as unauthenticated."""
         connection, source = super().accept()
         if self.unauthenticated is not None:
             self.unauthenticated.track(connection, source[0])
@@ -101,10 +100,9 @@ class CountingListener(socket.socket):
 def tcp_listener(
     host: str, port: int, unauthenticated: UnauthenticatedConnections, *, freebind: bool = False
 ) -> socket.socket:
-    """Return a listening socket that counts unauthenticated connections. Raises OSError.
+    """Return a listening socket that limits unauthenticated connections. Raises OSError.
 
-    `freebind` allows binding an address that the machine does not have yet, such as while its network is
-    down.
+    `freebind` (IP_FREEBIND) allows binding an address that the machine does not have yet.
     """
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     # Pass IPPROTO_TCP explicitly, or asyncio does not set TCP_NODELAY and each response takes 40 ms longer.
@@ -126,7 +124,7 @@ def tcp_listener(
 
 
 class _TlsTransport(_SSLProtocolTransport):
-    """A transport that is safe to close twice. Otherwise Python 3.11.2 drops its connection, and `abort` fails."""
+    """A TLS transport that is safe to close twice. In Python 3.11.2, a second close makes `abort` fail."""
 
     @override
     def close(self) -> None:
@@ -137,8 +135,8 @@ class _TlsTransport(_SSLProtocolTransport):
 class _TlsConnection(SSLProtocol):
     """A TLS protocol that frees its memory as soon as the connection is lost.
 
-    In asyncio's own servers, an exception and the connection's objects form a reference cycle. It holds 300 KiB until
-    the garbage collector runs, and unauthenticated clients can create such connections faster than that.
+    In asyncio's own protocol, a reference cycle keeps 300 KiB per failed connection until the garbage collector runs.
+    Unauthenticated clients could exploit that to exhaust the memory.
     """
 
     max_size = 1 << 15
@@ -192,7 +190,7 @@ def stream_protocol_factory(
 def abort_connection(connection: asyncio.StreamWriter) -> None:
     """Abort a connection without waiting for the peer.
 
-    Python 3.11.2 (Debian 12) raises AttributeError if a TLS connection is already closed.
+    Suppresses the AttributeError that Python 3.11.2 (Debian 12) raises if the TLS connection is already closed.
     """
     with contextlib.suppress(AttributeError):
         connection.transport.abort()

@@ -25,7 +25,7 @@ has such a form. Otherwise, the status is 406."""
 
 
 class Tag(NamedTuple):
-    """An OpenAPI tag, with the first path segments of its routes."""
+    """An OpenAPI tag, and the URL path segments that select the routes listed under it."""
 
     name: str
     description: str

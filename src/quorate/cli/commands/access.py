@@ -1,4 +1,4 @@
-"""The commands `quorate user` and `quorate console`, for users, and `quorate token`, for machines that join."""
+"""The commands `quorate user`, `quorate console` and `quorate token`, which manage access to the cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
 """`quorate top`: a live terminal UI for a cluster, with the same actions as the web console.
 
-Only that command imports this package, because `textual` is slow to import.
+Other commands must not import this package, because its UI library, Textual, is slow to import.
 """

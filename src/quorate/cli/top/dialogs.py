@@ -30,7 +30,7 @@ DIALOG_MARGIN_COLUMNS: Final = 8
 
 
 def wrap_text(text: str, width: int) -> str:
-    """Wrap long lines, with continuation lines indented to the last table column or the list item's text."""
+    """Wrap long lines. In a table row or list item, continuation lines align with the last column or the text."""
     found = list[str]()
     for line in text.splitlines():
         start = re.match(r"(?:.*\S {2,}| *- | *)", line)
@@ -80,7 +80,7 @@ class TextDialog(Dialog[None]):
 
 
 class ActionMenu(Dialog[str]):
-    """A menu of the actions on a node, group or resource. Its result is the chosen verb, or "" if canceled."""
+    """A menu of actions on a node, group or resource. Returns the chosen action's name, or "" if canceled."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,a,q", "close")]
 
@@ -104,7 +104,7 @@ class ActionMenu(Dialog[str]):
 
     @on(OptionList.OptionSelected)
     def choose(self, event: OptionList.OptionSelected) -> None:
-        """Close the menu, with the chosen action's verb as its result."""
+        """Close the menu, with the name of the chosen action as the result."""
         self.close(event.option_id or "")
 
     def action_close(self) -> None:
@@ -115,7 +115,7 @@ class ActionMenu(Dialog[str]):
 class ChangeDialog(Dialog[ChangeResponse | None]):
     """A dialog that previews an action, and executes it if the user confirms.
 
-    The action is executed only if its predicted effects are still those that are shown.
+    If the predicted effects have changed meanwhile, the dialog shows the new preview instead of executing the action.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [

@@ -1,7 +1,7 @@
-"""Keeps the cluster state that `quorate top` shows up to date.
+"""Fetches the cluster state for `quorate top` in the background.
 
-Each cluster event triggers a full refresh. Every second, a small request checks that the data is still current. So the
-screen can show the data's age, even if the node stops responding.
+Each cluster event triggers a full refresh. In between, a small request checks every second that the data is still
+current. The screen shows the time since the last successful check.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class ClusterFeed:
     """Fetches the cluster state for `quorate top` in the background. Use it from one event loop."""
 
     def __init__(self, cluster: AsyncCluster, updated: Callable[[], None]) -> None:
-        """Initialize the feed without fetching yet. `updated` is called whenever its data changes."""
+        """Initialize the feed without fetching yet. The callback `updated` is called when the fetched data changes."""
         self._cluster, self._updated = cluster, updated
         self._changed, self._is_new = asyncio.Event(), asyncio.Event()
         self.state: FetchedState | None = None
@@ -58,7 +58,7 @@ class ClusterFeed:
         """Why the last request failed. Empty if it did not."""
 
     def summary(self) -> ClusterSummary | None:
-        """Return the cluster summary with its current age, or None before the first response."""
+        """Return a summary of the last fetched cluster state, including its age, or None before the first response."""
         known = self.state
         if known is None:
             return None
@@ -70,7 +70,7 @@ class ClusterFeed:
         return summarize(status, me, forecast, known.incidents, clock)
 
     async def run(self) -> None:
-        """Keep fetching the cluster's state, forecast and events until canceled."""
+        """Keep fetching the cluster's state, events and predicted effects of failures, until canceled."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._refresh_loop())
             tasks.create_task(self._forecast_loop())

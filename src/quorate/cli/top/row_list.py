@@ -24,7 +24,7 @@ RIGHT_MOUSE_BUTTON: Final = 3
 class RowList(ScrollView, can_focus=True):
     """A table widget that renders only the visible rows, because a cluster can have thousands of groups.
 
-    An update never moves the selection to another object. Columns grow, but never shrink.
+    When the rows are updated, the same node, group or resource stays selected, and no column gets narrower.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [

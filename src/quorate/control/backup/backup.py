@@ -1,9 +1,8 @@
 """Create a backup of the cluster database (behaviours 02 §9.1).
 
-A backup contains every key at one revision, including checkpoints. Only the web console's passwords and sessions are
-excluded, so that a leaked backup cannot be used to crack passwords. The backup is a single linearizable read, so it
-includes every change that was acknowledged before it was requested. The archive is packed in a thread, because a daemon
-whose event loop is blocked would count as hung.
+A backup is one linearizable read of the whole database, so it includes every change that was acknowledged before. The
+web console's passwords and sessions are left out, so that a leaked backup cannot be used to crack passwords. The
+archive is packed in a thread, because a daemon whose event loop is blocked would count as hung.
 """
 
 from __future__ import annotations

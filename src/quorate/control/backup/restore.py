@@ -1,8 +1,7 @@
 """Restore a backup into a running cluster (behaviours 02 §9.1, DB-09, DB-10).
 
-Everything is validated before anything is changed. Groups that must change are stopped with the same command that an
-administrator would use. The restore then writes the differences between cluster and backup in batches, until none are
-left (`control.backup.restore_plan`).
+The restore first validates the whole backup. It then stops the groups that differ from the backup. Finally, it writes
+the differences in batches until none are left (`control.backup.restore_plan`).
 """
 
 from __future__ import annotations
@@ -166,7 +165,7 @@ def _read(data: bytes, types: TypeCatalogue) -> tuple[Backup, BackupContents, li
 
 
 def _other_nodes_up_problems(context: Context) -> list[Problem]:
-    """Require confirmation if other nodes are up, because the restore affects their users (CLUSTER_NODE_UP)."""
+    """Return an error that asks for `--yes` if other nodes are up, since the restore affects them too."""
     others = [node_name(context.view, node) for node in sorted(context.view.authority.up()) if node != context.node]
     return [error("cluster_node_up", where="cluster", override="--yes", nodes=", ".join(others))] if others else []
 
@@ -190,7 +189,7 @@ def _was_stopped(view: ClusterView, group: str, previous: GroupIntent) -> bool:
 async def _take_offline(
     context: Context, previous: list[tuple[GroupSpec, GroupIntent]], author: str, reason: str
 ) -> None:
-    """Stop the groups in `previous`. If one fails to stop, restore the desired states of all of them."""
+    """Stop the groups in `previous`. If any stop fails, give all of them their previous desired states back."""
     try:
         for group, _ in previous:
             await _stop(context, group, new_change_context(context, author, reason))

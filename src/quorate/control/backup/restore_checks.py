@@ -1,8 +1,8 @@
-"""Validate the objects of a backup with the same rules as the commands (decision 0141).
+"""Validate the objects in a backup by the same rules as newly created objects (decision 0141).
 
-An archive is untrusted input: its author can put any record into it. The backup must be self-consistent: names must be
-unique, and dependencies must refer to existing resources. Resource types that are not built in contain third-party
-code, so they are loaded only for a real restore, never to inspect an archive.
+A backup is untrusted input: its author can put any record into it. Names must be unique, and dependencies must refer to
+resources in the backup. Custom resource types contain third-party code, so they are loaded only for a real restore,
+never for a dry run.
 """
 
 from __future__ import annotations
@@ -88,9 +88,9 @@ def validate_with_custom_types(wanted: BackupContents, types: TypeCatalogue) -> 
 
 
 def unloaded_type_warnings(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
-    """Return a warning for each resource type that is not built in.
+    """Return a warning for each custom resource type in the backup.
 
-    A preview does not load such types, so only the real restore validates their resources.
+    A dry run does not load custom types, so only the real restore validates their resources.
     """
     used = {spec.type for spec in wanted.resources.values() if not unit_name_of_type(spec.type)}
     others = sorted((used - set(types.names())) | wanted.types.keys())

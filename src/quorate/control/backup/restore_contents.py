@@ -2,15 +2,15 @@
 
 A restore uses these parts:
 
-- specs and intents of groups
-- specs of resources, group sets, fence devices, alert receivers and registered resource types
+- the configuration and desired state of groups
+- resources, group sets, fence devices, alert receivers and registered resource types
 - properties of the cluster and of nodes, and fault domains
 - descriptions and metrics of networks, and descriptions of their interfaces
-- checkpoint files
-- keys stored by the programs of a group, and values stored by resource types
+- checkpoints (files that the cluster saves for a resource)
+- key-value data stored by the programs of a group and by resource types
 
-A restore never uses membership, coordinator, votes, assignments, status records, tokens or the history, because they
-describe the past. Nodes are matched by name, because a node number is valid in one cluster only.
+A restore ignores runtime state, such as membership, votes, group owners, tokens and the history. If the backup comes
+from another cluster, nodes are matched by name, because node numbers differ between clusters.
 
 `control.backup.restore_checks` validates the objects that a restore reads.
 """
@@ -181,7 +181,7 @@ def translate_node_numbers(
 def _renumber_nodes(
     wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str], problems: list[Problem]
 ) -> None:
-    """Renumber the backup's nodes for this cluster. If two get the same number, the one named in `mapped` wins."""
+    """Renumber the backup's nodes. If two get the same number, keep the one that the user mapped explicitly."""
     kept = dict[int, NodeSpec]()
     for spec in sorted(wanted.nodes, key=lambda spec: spec.name.casefold() not in mapped):
         if spec.node in numbers and numbers[spec.node] not in kept:
@@ -199,7 +199,7 @@ def _renumber_nodes(
 def _renumber_fence_plugs(
     wanted: BackupContents, numbers: Mapping[int, int], names: Mapping[int, str], problems: list[Problem]
 ) -> None:
-    """Renumber the nodes of fence device plugs. Drop plugs of unknown nodes, and devices left without plugs."""
+    """Renumber the nodes in each fence device's node-to-plug map. Drop unknown nodes, and then unused devices."""
     for key, device in list(wanted.fences.items()):
         nodes = tuple(int(node) for node in device.plugs)
         plugs = {str(numbers[node]): device.plugs[str(node)] for node in nodes if node in numbers}

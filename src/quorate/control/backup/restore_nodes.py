@@ -1,4 +1,4 @@
-"""Determine which node settings a restore changes, and warn about those that it never changes."""
+"""Determine which node settings a restore changes, and warn about settings that are never restored."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def lost_label_problems(view: ClusterView, wanted: BackupContents, stopped: froz
 
 
 def unrestored_setting_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> Iterator[Problem]:
-    """Yield warnings about the settings that an old backup must not change: votes, quorum and user access."""
+    """Yield warnings about settings that are never restored: node weights, quorum settings and user access."""
     for saved in wanted.nodes:
         if (known := view.nodes.get(saved.node)) is not None and known.record.weight != saved.weight:
             yield warning("node_weight_kept", where=known.record.name, node=known.record.name, weight=saved.weight)

@@ -1,12 +1,12 @@
-"""Compute what a restore must change, and build guarded transactions for it (behaviours 02 §9.1).
+"""Compute what a restore must change, and build the transactions for it (behaviours 02 §9.1).
 
-The differences between cluster and backup are split into change sets, mostly one per group with its resources. A group
-that matches the backup can stay online. A group that differs must be offline, and a guard on its intent ensures that
-nothing starts meanwhile. Each transaction contains as many change sets as fit. The comparison is repeated before each
-transaction (`control.backup.restore`), so an interrupted restore can be finished by running it again.
+The differences between cluster and backup are split into atomic change sets, mostly one per group. Each transaction
+contains as many change sets as fit. The differences are recomputed before each transaction, so an interrupted restore
+can simply be run again. A group that differs from the backup must be offline, and the transaction fails if someone
+starts the group meanwhile.
 
-A restore never writes the coordinator, epoch or membership records. The store's revision keeps increasing, and its
-generation stays the same (decision 0071).
+A restore only adds ordinary writes: it never rolls back the store's revision, and never changes cluster membership or
+leadership (decision 0071).
 """
 
 from __future__ import annotations
@@ -322,7 +322,7 @@ def _changed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreCha
 
 
 def _removed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
-    """Return change sets that unregister the resource types that the backup neither contains nor uses (RT-02)."""
+    """Return change sets that unregister each resource type which the backup neither contains nor uses (RT-02)."""
     kept = wanted.types.keys() | {spec.type for spec in wanted.resources.values()}
     return [
         RestoreChangeSet(
@@ -365,7 +365,7 @@ def _named_objects(
 
 
 def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
-    """Return one change set for all nodes and fault domains that differ, because they refer to each other."""
+    """Return one change set for all differing nodes and fault domains, since their records refer to each other."""
     unit = RestoreChangeSet()
     for current, restored in changed_node_specs(view, wanted):
         key = f"{keys.SPEC_NODE}{current.node}"

@@ -33,9 +33,9 @@ from quorate.ports.secret_keys import PASSPHRASE_KEY_NAME, DecryptionError, Secr
 def secrets_for_backup(
     items: Iterable[KeyValue], cluster_keys: SecretKeys, backup_keys: SecretKeys | None
 ) -> tuple[tuple[KeyValue, ...], tuple[str, ...]]:
-    """Return the store records to back up, and the names of the secrets whose values they omit.
+    """Return the store records to back up, and the names of the secrets whose values are left out.
 
-    Secrets are re-encrypted with `backup_keys`. If it is None, all secret values are omitted.
+    Secrets are re-encrypted with `backup_keys`. If `backup_keys` is None, all secret values are left out.
     """
     made, missing = list[KeyValue](), list[str]()
     for item in items:
@@ -79,15 +79,14 @@ def restore_secrets(
     *,
     preview: bool,
 ) -> list[Problem]:
-    """Re-encrypt the secrets of a backup for this cluster.
+    """Re-encrypt the secrets in the backup contents `wanted` with this cluster's keys.
 
-    If a secret in the backup cannot be decrypted, the object keeps its current value. But a fence device whose agent or
-    parameters the backup changes loses its current secrets, because it could send them somewhere else. The same applies
-    to alert receivers. Return a warning for each secret that must be set again, and an error if the passphrase is
-    wrong.
+    A secret that cannot be decrypted keeps its current value in the cluster. But if the backup changes where a fence
+    device or alert receiver connects to, the current value is dropped, so that it cannot leak. Return a warning for
+    each secret that must be set again, and an error if the passphrase is wrong.
 
-    A preview does not compare values, because anyone could test a guess with a crafted backup. It treats two secrets as
-    equal if the same change set them.
+    A preview (dry run) never compares secret values, because a crafted backup could then be used to test guesses. It
+    compares the ids of the changes that set the secrets instead.
     """
     problems: list[Problem] = []
     after = wanted.as_view()

@@ -1,7 +1,7 @@
 """Show a node's on-disk snapshot of the cluster database, without a running cluster (decision 0075).
 
-The snapshot may be stale, so the result says when it was written, and Quorate bases no decision on it. The file is a
-backup archive. If any part of it is corrupt, the whole snapshot is rejected.
+The snapshot has the format of a backup archive, and is rejected if any part is corrupt. It may be stale, so it is only
+displayed, with its age, and never used for decisions.
 """
 
 from __future__ import annotations

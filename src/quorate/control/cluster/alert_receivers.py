@@ -1,6 +1,6 @@
 """Commands that create, change, delete, show and test alert receivers (decision 0195).
 
-Secret values are never shown. `core.alerts.cluster_alerts` decides what a receiver is sent.
+Secret values are never shown. `core.alerts.cluster_alerts` decides which alerts go to which receiver.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Issue, replace and show the TLS certificate of the cluster address (decision 0174).
+"""Issue, replace and show the TLS certificate for the cluster's virtual IP (decision 0174).
 
 All nodes present the same certificate at this address, so clients notice nothing when the address moves. The cluster
 issues the certificate itself, unless an administrator provides a custom one.
@@ -44,8 +44,8 @@ def subject_alt_names(view: ClusterView) -> tuple[str, ...]:
 def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
     """Return True if the cluster must issue a new TLS certificate for its virtual IP.
 
-    An evicted machine still knows the private key, so a rotation of the cluster's shared keys also requires a new
-    certificate.
+    That is the case if the certificate is missing, lacks a name or expires soon. It is also the case after a key
+    rotation, because an evicted node may know the private key. A user-supplied certificate is never replaced.
     """
     wanted, known = subject_alt_names(view), view.cluster_certificate
     if not wanted or key_rotation_outcome(view) != "done":
@@ -85,9 +85,9 @@ def _leaf_certificate(certificate: str) -> Certificate:
 def use_custom_certificate(
     view: ClusterView, request: CustomCertificate, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Use a custom certificate at the cluster address. Raises Refused.
+    """Install a user-supplied TLS certificate for the cluster's virtual IP. Raises Refused.
 
-    The caller has verified that the key matches the certificate.
+    The caller must have verified that the private key matches the certificate.
     """
     cluster, known = cluster_record(view).record, view.cluster_certificate
     assert change_context.secret_keys is not None, "who makes such a change gives it the keys"
@@ -120,7 +120,7 @@ def reset_certificate(view: ClusterView, change_context: ChangeContext) -> Trans
 
 
 def show_certificate(context: ReadContext) -> ClusterCertificateView:
-    """Return the certificate that clients see at the cluster address, without its private key."""
+    """Return the TLS certificate for the cluster's virtual IP, without its private key."""
     view, known = context.view, context.view.cluster_certificate
     wanted = subject_alt_names(view)
     if known is None:

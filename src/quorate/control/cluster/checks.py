@@ -84,7 +84,7 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
 def change_check(
     view: ClusterView, name: str, request: CheckChange, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Change a node health check. Every node discards its previous result; no group moves because of that."""
+    """Change a node health check. Nodes discard their previous results, which by itself moves no group."""
     spec = find_check(view, name)
     changed = replace(spec, **check_settings_dict(request))
     if problems := check_problems(changed):

@@ -1,7 +1,7 @@
 """Manage the virtual IP and DNS name of the cluster itself (behaviours 01 §6 and §11, decision 0174).
 
-Both are resources of the "core group". It is an ordinary group, except that it starts first and no other group waits
-for it.
+Both are resources of the "core group". This is an ordinary group that starts before all others, but does not delay
+them.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ def update_dns_names(
 ) -> Transaction[ChangeResult]:
     """Update the cluster's DNS name resources after the cluster is renamed. Raises Refused.
 
-    Only names whose first label was the previous cluster name change. The transaction has no audit record.
+    A DNS name is changed only if its first label is the `previous` cluster name. The caller adds the audit record.
     """
     combined, published = TransactionBuilder(view), list[str]()
     for spec in _dns_name_resources(view):

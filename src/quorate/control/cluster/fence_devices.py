@@ -122,7 +122,7 @@ def change_device(
 ) -> Transaction[ChangeResult]:
     """Change settings, plugs or parameters of a fence device.
 
-    A parameter stays secret if it is secret already, or if its name looks like that of a secret.
+    A parameter is stored as a secret if it was one before, or if its name suggests one, such as `password`.
     """
     device = find_device(view, name)
     given = {**request.parameters, **request.secrets}
@@ -299,7 +299,7 @@ async def run_device_test(context: Context, name: str) -> FenceTestResult:
 
 
 def _plug_check(view: ClusterView, node: int, result: FenceAgentResult) -> FenceCheck:
-    """Evaluate a plug's power status. "Off" for a running node fails, as it would falsely confirm fencing."""
+    """Evaluate a plug's power status. The test fails if a running node is reported as off: fencing would be unsafe."""
     name, member = node_name(view, node), view.authority.up().get(node)
     if result.status != 2:
         return FenceCheck(action="status", node=name, succeeded=result.status == 0, found=_result_text(result, "on"))

@@ -1,7 +1,7 @@
 """Validate the heartbeat settings of a cluster (behaviours 02 §4.1, design §4).
 
-The heartbeat interval and threshold default to those of the timing profile. A change is refused unless the resulting
-timings between any two nodes are safe for the lease duration.
+The heartbeat interval and the allowed number of missed heartbeats default to the cluster's timing profile (a preset). A
+change is refused if the lease would be too short for the resulting timings between any two nodes.
 """
 
 from __future__ import annotations
@@ -48,9 +48,9 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
 
 
 def with_profile_transition(previous: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
-    """Return the changed cluster spec, remembering the previous timing profile if the profile changes.
+    """Return the `changed` cluster spec. If the timing profile changes, keep the old one in `settled_profile`.
 
-    `settled_profile` names the profile that etcd still uses. It is empty in clusters created by an older release.
+    `settled_profile` is the profile that etcd still runs with. Only clusters from older releases lack this value.
     """
     if changed.profile == previous.profile or previous.settled_profile:
         return changed

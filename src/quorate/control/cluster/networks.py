@@ -1,7 +1,7 @@
-"""Commands for networks and network interfaces: properties, roles, names (behaviours 01 §5, behaviours 05 §6 and §7).
+"""Commands that change or rename networks and network interfaces (behaviours 01 §5, behaviours 05 §6 and §7).
 
-The commands write records, which every node reads and applies. A command is refused if the nodes would lose their last
-working network, or if clients would lose a network with a virtual IP.
+A change is refused if the nodes would lose their last working heartbeat network, or if a network with a virtual IP
+would be closed to clients.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ def change_interface(
 
 
 def _role_change_problems(view: ClusterView, spec: NetworkSpec, wanted: NetworkSpec) -> list[Problem]:
-    """Refuse a role that strands a virtual IP or leaves no heartbeat network (behaviours 01 §5.1)."""
+    """Return problems if the new role closes a virtual IP's network to clients, or leaves no heartbeat network."""
     problems: list[Problem] = []
     if wanted.role in {"none", "cluster"} and spec.role not in {"none", "cluster"}:
         for resource in virtual_ips_on_network(view, spec):

@@ -62,9 +62,9 @@ def change_cluster(
 
 
 def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Resume automatic failover after the cluster paused it because too many nodes were declared down.
+    """Resume automatic failover, which the cluster pauses when too many nodes have been declared down.
 
-    Earlier node failures then no longer count toward that limit.
+    The count of nodes that were declared down starts again at zero.
     """
     known = cluster_record(view)
     done = ChangeResult(id=known.record.id, name=known.record.name)
@@ -115,9 +115,9 @@ def write_cluster_spec(
 
 
 def upgrade_functional_level(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Raise the functional level to the release that every node runs.
+    """Raise the cluster's functional level (its compatibility version) to the release that every node runs.
 
-    The functional level can never be lowered again: nodes with an older release are not admitted any more.
+    This cannot be undone. Afterwards, nodes with an older release cannot join.
     """
     known = cluster_record(view)
     level = functional_level(view)

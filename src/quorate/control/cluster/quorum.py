@@ -1,6 +1,6 @@
-"""Set the quorum model and its storage (behaviours 02 §8).
+"""Set the quorum model, and the witness or shared storage that it uses (behaviours 02 §8).
 
-The command only writes the desired settings. The coordinator then adjusts the votes (`core.quorum.votes`).
+The command only writes the desired settings. The coordinator (leader) node then adjusts the votes: `core.quorum.votes`.
 """
 
 from __future__ import annotations

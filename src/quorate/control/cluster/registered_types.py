@@ -1,6 +1,6 @@
-"""Commands that register a resource type for all nodes, replace it, and remove it (RT-01, RT-02, decision 0231).
+"""Commands that register, replace and unregister custom resource types (RT-01, RT-02, decision 0231).
 
-`node.tasks.type_reports` writes the code into a file on each node.
+A type's code is kept in the store. On each node, `node.tasks.type_reports` copies the code into a file.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ def register_type(
 
 
 def registration_problems(record: RegisteredType, types: TypeCatalogue, count: int) -> list[Problem]:
-    """Validate a resource type's name and code size. `count` is the number of registered types, including it."""
+    """Validate a type's name and code size, and check `count`, the number of registered types with this one."""
     name, size, problems = record.name, len(record.code.encode()), list[Problem]()
     if not TYPE_NAME_PATTERN.fullmatch(name):
         problems.append(error("type_name_form", where="name", name=quote_name(name)))

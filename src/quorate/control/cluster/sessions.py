@@ -1,9 +1,9 @@
-"""Set console passwords, and create and end console sessions.
+"""Set passwords for the web console, and create and end its sessions.
 
-Every node caches all sessions, so users stay signed in when the cluster address moves to another node.
+Every node knows all sessions, so users stay signed in when the cluster's virtual IP moves to another node.
 
-Each session and sign-in link refers to its credential (the password, certificate or node that granted access), and is
-valid only while that credential is. So no transaction has to delete all sessions of a user (decision 0224).
+Each session or sign-in link records which password, certificate or node granted access. Revoking that credential
+invalidates the session or link, even if its record is not deleted (decision 0224).
 """
 
 from __future__ import annotations
@@ -56,8 +56,8 @@ def set_password(
 ) -> Transaction[ChangeResult]:
     """Set a user's console password and role, and end all of the user's sessions.
 
-    If `role` is empty, the user keeps the role of the current password, or else that of the certificates if they all
-    agree.
+    If `role` is empty, keep the role of the current password. A user without a password gets the role of the user's
+    certificates, provided that they all have the same role.
     """
     problems, current = name_problems(name, "name"), view.passwords.get(name.casefold())
     if not role:
@@ -114,7 +114,7 @@ def create_session(view: ClusterView, session: str, record: ConsoleSession) -> T
 
 
 def sessions_to_delete(current: Mapping[str, ConsoleSession], new: ConsoleSession, valid: Container[str]) -> list[str]:
-    """Return the sessions to delete at a sign-in: the user's oldest ones over the limit, then all invalid ones."""
+    """Return the sessions to delete at a sign-in: the user's oldest ones beyond the limit, and all invalid ones."""
     ended = {own for own, record in current.items() if not _is_valid(record, valid, new.began_s)}
     same = [own for own, record in current.items() if own not in ended and _belongs_to_user(record, new.name)]
     same.sort(key=lambda own: -current[own].began_s)
@@ -130,7 +130,7 @@ def new_session(name: str, role: RoleName, credential: str, source: str, now_s: 
 
 
 def extend_session(session: ConsoleSession, now_s: float) -> ConsoleSession | None:
-    """Return an administrator's session with its idle timeout renewed, or None if no extension is due."""
+    """Return the session with its idle timeout renewed, or None if it is too soon or not an administrator's."""
     until_s = min(now_s + SESSION_IDLE_TIMEOUT_S, session.began_s + SESSION_TTL_S)
     if session.role != "administrator" or until_s < session.until_s + SESSION_EXTEND_INTERVAL_S:
         return None
@@ -185,7 +185,7 @@ def authenticate_session(view: ClusterView, known: ConsoleSession | None, now_s:
 
 
 def end_session(view: ClusterView, session_id: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """End a session. `session_id` is its id, which is a prefix of its hash."""
+    """End a web console session. `session_id` is a prefix of the hash of the session token."""
     found = {key: known for key, known in view.sessions.items() if session_id and key.startswith(session_id)}
     if len(found) != 1:
         raise Refused(
@@ -221,7 +221,7 @@ def list_sessions(context: ReadContext) -> SessionList:
 
 
 def session_deletions(view: ClusterView, name: str) -> list[Write]:
-    """Return the writes that delete a user's sessions and sign-in links, up to a transaction's limit."""
+    """Return writes that delete a user's sessions and sign-in links, but no more than fit into one transaction."""
     sessions = (keys.SESSION + own for own, known in view.sessions.items() if _belongs_to_user(known.record, name))
     links = (
         keys.SIGN_IN_LINK + own for own, known in view.sign_in_links.items() if _belongs_to_user(known.record, name)

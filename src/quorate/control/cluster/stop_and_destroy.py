@@ -1,8 +1,8 @@
 """Stop the whole cluster (`cluster stop`), or destroy it (`cluster destroy`) (behaviours 02 §3.2, §3.3).
 
-One transaction tells every node that is up to stop. No group moves meanwhile, because a stopping node takes no groups.
-Each node waits for the others before it exits, so every node can still record that it has left. After `cluster
-destroy`, the cluster's record tells each node to archive its files.
+One transaction tells all running nodes to stop, so no group fails over. Each node waits for the others before it exits,
+so that the store keeps its quorum until all have recorded their stop. After `cluster destroy`, each node also archives
+its files.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Issue, renew, list and revoke the client certificates of API users (design §8).
 
-A certificate grants access only while the store has a record for its public key, which holds the user's role. So
-deleting the record revokes access immediately, and a forged certificate grants nothing.
+A certificate grants access only while the store has a record with its public key and the user's role. So deleting the
+record revokes access immediately, and a forged certificate grants nothing.
 `control.execution.context.CertificateIssuer` signs the certificates.
 """
 
@@ -95,10 +95,10 @@ def issue_certificate(
 def renew_certificate(
     view: ClusterView, caller: Caller, key_hash: str | None, change_context: ChangeContext
 ) -> Transaction[UserCertificate]:
-    """Renew the caller's certificate for its original validity period.
+    """Renew the caller's certificate, for as many days as it was originally issued.
 
-    A certificate can be renewed only once a day. Otherwise repeated renewals could push the oldest changes out of the
-    history.
+    A second renewal within a day changes nothing. Otherwise a user could flood the size-limited change history with
+    renewals.
     """
     if key_hash is None:
         raise Refused([error("certificate_request_bad", where="certificate_request")])
@@ -121,11 +121,11 @@ def renew_certificate(
 def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Revoke all certificates of a user, delete the password, and end all console sessions.
 
-    The user loses access immediately, even on open connections. Sessions and join tokens become invalid with their
-    credential, even those that this transaction does not delete.
+    The user loses access immediately, even on open connections. The user's sessions and join tokens become invalid,
+    even if their records remain.
 
-    The transaction has no guards, because the user could make them fail indefinitely. So it can miss a certificate that
-    is issued concurrently: `revoke_remaining_access` must follow.
+    The transaction is unconditional, so that the user cannot block it with conflicting changes. It can therefore miss a
+    certificate that is issued concurrently: call `revoke_remaining_access` afterwards.
     """
     records = _access_records(view)
     found = {key: record for key, record in records.items() if record.name.casefold() == name.casefold()}
@@ -188,8 +188,8 @@ def list_users(context: ReadContext) -> UserList:
 def certificate_expiry_warnings(view: ClusterView, now_s: float) -> list[Problem]:
     """Return a warning for each user whose access has expired or will expire soon.
 
-    There is no warning for a certificate that has been replaced. An expired certificate is harmless, and revoking it
-    would also revoke the user's valid certificates.
+    A certificate is ignored if the user has one that is valid for longer. The old certificate is harmless, and revoking
+    the user to remove it would also revoke the valid one.
     """
     records = sorted((known.record for known in view.users.values()), key=lambda record: record.expires_s)
     last = {record.name.casefold(): record for record in records}
@@ -213,7 +213,7 @@ def _expiry_warning_period_s(record: UserCertificate) -> float:
 
 
 def server_key_hashes(view: ClusterView) -> tuple[str, ...]:
-    """Return the SHA-256 hashes of the public keys of all nodes and of the cluster address."""
+    """Return the SHA-256 hashes of the TLS public keys of all nodes and of the cluster's virtual IP."""
     shared = (view.cluster_certificate.record.public_key,) if view.cluster_certificate is not None else ()
     return (*sorted(known.record.public_key for known in view.nodes.values()), *shared)
 

@@ -1,7 +1,7 @@
-"""Run the ordinary commands for the objects of a configuration file, in sequence, on a copy of the cache.
+"""Translate a configuration file into ordinary commands, and run them in sequence on a copy of the cluster state.
 
-Each change is thus validated as if an administrator had made it alone, and groups that are online keep running unless a
-command stops them. The problems of all commands are collected.
+So each change is validated as if an administrator had made it by hand. The writes and problems of all commands are
+collected, but nothing is committed here.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ class ApplyCommandRunner:
     def run(self, path: str, command: Callable[..., Transaction[ChangeResult]], *given: object, part: str = "") -> bool:
         """Run a command for the object at `path` in the configuration file. Return False if it was refused.
 
-        The id of a new object is derived from `path` and `part`, so `part` must differ between objects at one path.
+        A new object's id is derived from `path` and `part`. To create several objects at one path, vary `part`.
         """
         own = str(uuid5(UUID(self._change_context.id), path + part))
         try:
@@ -87,14 +87,14 @@ class ApplyCommandRunner:
         return True
 
     def create(self, name: str, path: str, command: Callable[..., Transaction[ChangeResult]], *given: object) -> bool:
-        """Run a command that creates an object. If it is refused, suppress later "unknown name" errors for it."""
+        """Run a command that creates the object `name`. If refused, suppress later errors that `name` is unknown."""
         if self.run(path, command, *given):
             return True
         self._failed.add(name)
         return False
 
     def run_avoiding_cycles(self, changes: Iterable[Callable[[], None]]) -> None:
-        """Apply dependency changes. One that would create a cycle is retried after the others."""
+        """Apply changes of dependencies. A change that would create a cycle is retried after the other changes."""
         waiting = list(changes)
         while waiting:
             later, found = list[Callable[[], None]](), list[Problem]()
@@ -114,9 +114,10 @@ class ApplyCommandRunner:
         return problem.code == "name_unknown" and any(quote_name(name) in problem.what for name in self._failed)
 
     def with_managed_by(self, path: str, kind: str, settings: Settings, current: ManagedSpec | None) -> Settings:
-        """Return the settings of an object with its `managed_by` label.
+        """Return an object's settings with the `managed_by` label, which names the configuration file that owns it.
 
-        If another file manages the object, add a problem but keep that label, so that further problems are found.
+        If another file already owns the object, record a problem and keep the existing label, so that validation can
+        continue.
         """
         label = str(settings.get(MANAGED_BY_LABEL) or self.given.wanted.managed_by)
         if current is not None and current.managed_by not in {"", label}:

@@ -1,6 +1,6 @@
-"""Export the current configuration in the form of a configuration file, without defaults and secrets.
+"""Export the current configuration as a configuration file, without default values and secret values.
 
-`control.configuration.apply` compares these entries with those of a file, so applying a fresh export changes nothing.
+Applying a fresh export changes nothing, because `control.configuration.apply` compares files with this same export.
 """
 
 from __future__ import annotations
@@ -190,7 +190,7 @@ def export_alert_receiver(spec: AlertReceiver) -> AlertReceiverEntry:
 def non_default_settings(
     record: Value, definitions: tuple[PropertyDefinition, ...], defaults: Mapping[str, PropertyValue] | None = None
 ) -> Settings:
-    """Return the settings of a record that differ from their defaults. `defaults` replaces some of the defaults."""
+    """Return the settings of a record that differ from their defaults. `defaults` overrides the built-in ones."""
     special = defaults or {}
     values = to_property_values(record, definitions)
     values |= {"instances": "all"} if values.get("instances") == ALL_INSTANCES else {}

@@ -40,7 +40,7 @@ class _FileResource(LocalValue):
 
 
 def apply_resources(commands: ApplyCommandRunner) -> None:
-    """Create or update the resources in the configuration file. All are created before dependencies are set."""
+    """Create or update the resources in the configuration file, and then set their dependencies."""
     ready = [
         (member, settings)
         for member in _members(commands.given.wanted)

@@ -1,8 +1,8 @@
-"""Derive human-readable events from changes in the cache, such as a node failure or a group's new owner.
+"""Derive human-readable events, such as a node failure, from changes in the cached cluster state.
 
-`EventDetector` remembers the last state of every object, and compares only those whose store keys changed. So the
-cost of a change does not depend on the number of groups. The first call of `describe` only records the initial state,
-and returns no events.
+`EventDetector` remembers the last state of every object. It compares only the objects whose store keys changed, so the
+cost does not grow with the number of groups. The first call of `describe` only records the initial state, and returns
+no events.
 """
 
 from __future__ import annotations

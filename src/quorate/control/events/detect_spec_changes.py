@@ -1,7 +1,7 @@
-"""Derive events from changes of specs, such as a created object or a changed property (PP-12).
+"""Derive events from configuration changes, such as a created object or a changed property (PP-12).
 
-`SpecEventDetector` remembers the last version of every spec. When a spec's key changes, it compares the fields of
-both versions.
+`SpecEventDetector` remembers the last version of every spec (an object's configuration record), and compares each new
+version with it.
 """
 
 from __future__ import annotations

@@ -15,9 +15,9 @@ EventData: TypeAlias = Mapping[str, str | int]
 class ClusterEvent(NamedTuple):
     """Something that happened in the cluster.
 
-    `code` selects a template in the message catalog, `name` is the name of the object, and `data` holds the
-    machine-readable details. The template's placeholders are filled from `name`, `data` and `params`. A value in
-    `params` overrides one in `data`, for example to show a node's name instead of its number.
+    `code` selects a text template in the message catalog. `name` is the name of the affected object, and `data` holds
+    machine-readable details. Both fill the template's placeholders. `params` holds values for the text only, which
+    override `data`: for example, a node's name instead of its number.
     """
 
     code: str

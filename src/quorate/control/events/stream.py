@@ -1,9 +1,9 @@
 """Buffer a node's recent events for subscribers, who can resume after a disconnect (design §7).
 
-The buffer is bounded. An event id consists of an id for this run of the daemon and a sequence number. A subscriber that
-resumes with the id of an event that is still buffered misses nothing. With any other id, it gets a `reconnected` event,
-followed by new events. `reconnected` means that events may have been lost, and that the subscriber must reread
-everything (behaviours 06 A-13). A subscriber that falls behind also gets `reconnected`.
+A subscriber resumes with the id of its last event. If that event is still in the buffer, the subscriber misses nothing.
+Otherwise, for example after a daemon restart or if the subscriber is too slow, it first gets a `reconnected` event.
+This event means that events may have been lost, and that the subscriber must reread the cluster state (behaviours 06
+A-13).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """User roles, and the identity of a request's caller (design §7).
 
-A node can forward the request of a caller that it has authenticated. It includes the caller's name and role, and the
-receiving node checks the role again. `api.listeners.identity` authenticates callers by certificate or socket.
+`api.listeners.identity` authenticates callers by certificate or Unix socket. A node that forwards a request to another
+node passes on the caller's name and role, and the receiving node checks the role again.
 """
 
 from __future__ import annotations
@@ -53,10 +53,10 @@ CONSOLE_CALLER = Caller("", Role.NOBODY, is_console=True)
 def caller_for_public_key(
     key: str, nodes: Iterable[NodeSpec], users: Mapping[str, UserCertificate], now_s: float
 ) -> Caller:
-    """Return the node or user that has this public key.
+    """Return the node or user that has this public key, or else a caller without a role.
 
-    Access depends only on the cluster's records, not on the certificate's signature. So an evicted node, a witness host
-    and a revoked user have no access, even if they can sign certificates.
+    Only keys recorded in the store grant access, whoever signed the certificate. So an evicted node has no access, even
+    though it may still have the CA's key.
     """
     user = users.get(key)
     if user is not None and user.expires_s > now_s:  # a stolen CA key could sign for any validity period
@@ -70,8 +70,8 @@ def caller_for_public_key(
 def local_caller(user_id: int, user_name: str, daemon_user_id: int) -> Caller:
     """Return the caller for a local user who connects over the Unix socket.
 
-    Root is an administrator, and other users have no access. If the node does not run as root, as in a loopback lab,
-    its user is an administrator too: that user could kill the node anyway.
+    Root is an administrator. So is the user that the daemon runs as, who could kill the node anyway. Other users have
+    no access.
     """
     return Caller(user_name, Role.ADMINISTRATOR if user_id in {0, daemon_user_id} else Role.NOBODY)
 

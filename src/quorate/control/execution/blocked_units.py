@@ -1,4 +1,4 @@
-"""Warn that cluster-managed systemd units cannot start on a machine that left the cluster (decision 0207)."""
+"""Warn that systemd units managed by the cluster stay blocked on a machine that leaves it (decision 0207)."""
 
 from __future__ import annotations
 
@@ -9,6 +9,6 @@ from quorate.model.text.formatting import join_names
 
 
 def blocked_unit_warnings(view: ClusterView, machines: str) -> list[Problem]:
-    """Return a warning that cluster-managed systemd units, if any, cannot be started on the departing `machines`."""
+    """Warn that the cluster's systemd units, if any, stay blocked from starting on `machines`, which are leaving."""
     units = sorted(units_of(known.record for known in view.stored_resources.values()))
     return [warning("units_stay_blocked", where="node", machines=machines, units=join_names(units))] if units else []

@@ -1,6 +1,6 @@
-"""Restrict a request to its caller's rights: which resource types it can load, and until when it can write.
+"""Enforce two limits on each API request: which resource types it may load, and no writes after a revocation.
 
-The restrictions are built into the type catalog and the store that each request gets, so no handler or command can
+Each request gets wrappers of the resource type catalog and of the store that enforce these limits, so no handler can
 forget them.
 """
 
@@ -46,10 +46,10 @@ class _RestrictedContext:
 
 
 class _RestrictedTypeCatalog:
-    """A type catalog with only the types that root has installed, or that a resource already uses.
+    """A catalog of only those resource types that are installed or already in use, for non-administrators.
 
-    Looking up the type `module:Class` imports the module as root. Only an administrator may trigger that (decision
-    0223). Each list is read at most once, because one request can contain thousands of names.
+    Looking up an arbitrary type `module:Class` would import the module as root. Only an administrator may trigger that
+    (decision 0223). The lists of types are cached, because one request can contain thousands of names.
     """
 
     def __init__(self, context: Context) -> None:
@@ -69,7 +69,7 @@ class _RestrictedTypeCatalog:
         return "only an administrator can make a node run code"
 
     def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
-        """Skip validation: resource agents validate as root, so only an administrator's input may reach them."""
+        """Return None without validating. Validation runs agents as root, so it is only for administrators' input."""
         del type_name, name, values
         return None
 
@@ -100,10 +100,10 @@ class _RestrictedTypeCatalog:
 
 
 class _CallerStore:
-    """The store for one request. It writes only while the caller has access (decision 0224).
+    """A store wrapper for one request, which writes only while the caller has access (decision 0224).
 
-    A caller can be revoked while its request is in progress, so each transaction is guarded by the record of the
-    caller's credential.
+    Access can be revoked during a request. So each transaction also requires that the caller's credential is unchanged
+    in the store.
     """
 
     def __init__(self, context: Context, caller: Caller) -> None:

@@ -1,9 +1,8 @@
-"""A store transaction as a value: its guards, its writes and its result.
+"""The `Transaction` that a command returns: preconditions (guards), writes to the store, and a result.
 
-A command is a pure function. It turns the cache, its typed input and a `ChangeContext` into a `Transaction`, or raises
-Refused with every problem that it finds. `control.execution.executor` commits the transaction. On a conflict, the
-executor runs the command again on a newer cache. So a command must not generate ids itself: the `ChangeContext`
-provides them.
+A command is a pure function of the cached cluster state, its input and a `ChangeContext`. It returns a `Transaction`,
+or raises Refused with all problems. `control.execution.executor` commits the transaction, and reruns the command after
+a conflict. So that every run uses the same ids, a command takes new ids only from the `ChangeContext`.
 """
 
 from __future__ import annotations
@@ -87,7 +86,7 @@ def no_change(result: A) -> Transaction[A]:
 def with_audit(
     change: Transaction[ChangeResult], change_context: ChangeContext, verb: str, kind: str, detail: str = ""
 ) -> Transaction[ChangeResult]:
-    """Return the transaction with an audit record added. The object's id and name come from its result."""
+    """Return the transaction with an audit record added, about the object named in the transaction's result."""
     done = change.result
     return with_audit_record(
         change,
@@ -115,10 +114,10 @@ def with_audit_record(
     left: int = 0,
     objects: tuple[str, ...] = (),
 ) -> Transaction[A]:
-    """Return the transaction with its audit record.
+    """Return the transaction with an audit record added.
 
-    A guard requires the audit record's key to be absent, so the transaction is applied at most once, however often it
-    is sent. If the audit record exists, the transaction was committed.
+    The transaction commits only if this record does not exist yet. So it is applied at most once, however often it is
+    sent, and the record proves that it was committed.
     """
     key = keys.AUDIT + change_context.audit_id
     record = AuditRecord(

@@ -1,8 +1,7 @@
-"""Record the old and new values of every changed spec, in the same transaction (decision 0072).
+"""Record the old and new values of each configuration change, so that it can be reverted (decision 0072).
 
-The id of a change is the id of its audit record. `with_undo_record` compares every spec that a transaction writes
-with the cache, and stores the differences in one record beside the audit record. It also guards every changed key that
-the command did not guard itself. So the recorded old value is exactly the one that was replaced.
+`with_undo_record` adds a record with these values to the transaction that makes the change. The old values come from
+the node's cache. The transaction fails if the store has newer ones, so the record shows exactly what was replaced.
 """
 
 from __future__ import annotations

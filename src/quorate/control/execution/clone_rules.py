@@ -1,4 +1,4 @@
-"""Refuse any transaction that would break a rule of cloned groups, whichever command built it."""
+"""Check every transaction against the rules for cloned groups, which run an instance on several nodes."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
 
 
 def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
-    """Reject health checks of clone instances that target a virtual IP, since all would probe the same node."""
+    """Yield a problem for each cloned resource whose health check targets a virtual IP, and thus only one node."""
     members = (spec for group in view.cloned_groups.values() for spec in view.resources_of.get(group.id, {}).values())
     for spec in (one for one in members if one.health_check):
         addresses = set(re.findall(r"\d+(?:\.\d+){3}|(?<=\[)[0-9a-fA-F:]+", spec.health_check))

@@ -18,7 +18,7 @@ STALE_HEALTH_CHECK_CODE = "health_check_names_old_value"
 
 
 class TransactionBuilder(MutableState):
-    """Collects the transactions of several commands. `view` shows the cluster as it will be after them."""
+    """Merges the transactions of several commands. `view` is the cluster state with their writes applied."""
 
     view: ClusterView
     owns_view: bool = False
@@ -33,7 +33,7 @@ class TransactionBuilder(MutableState):
     def add(self, build: Transaction[ChangeResult]) -> None:
         """Merge one command's transaction into the combined one.
 
-        Guards on keys that an earlier command wrote are dropped, because they always hold.
+        Preconditions on keys that an earlier command wrote are dropped, because those writes are not in the store yet.
         """
         for guard in build.guards:
             if guard.key not in self.writes and not guard.key.startswith(keys.AUDIT):
@@ -54,7 +54,7 @@ class TransactionBuilder(MutableState):
         self.view.apply_writes(values)
 
     def build(self, result: ChangeResult) -> Transaction[ChangeResult]:
-        """Return the combined transaction. Stale-health-check warnings that a later command resolved are dropped."""
+        """Return the combined transaction, without warnings about health checks that a later command has fixed."""
         stale = {
             one.what
             for before in self.previous_resources.values()

@@ -92,20 +92,20 @@ class Context(ReadContext, Protocol):
         """Return the node or user whose public key has this SHA-256 hash, or else a caller without a role."""
 
     def report(self) -> Report | None:
-        """Return the latest report of this node's sentinel, or None if the sentinel has not reported yet."""
+        """Return the latest report of this node's sentinel (its supervisor process), or None before the first."""
 
     def paths(self) -> tuple[PathState, ...]:
-        """Return the state of each heartbeat path to the other nodes, as last reported by this node's sentinel."""
+        """Return the last known state of each network path over which this node exchanges heartbeats."""
 
     @property
     def measurements(self) -> Measurements:
         """Return the counters and measurements that this node has collected since its daemon started."""
 
     def leads(self) -> bool:
-        """Return True if this node acts as coordinator."""
+        """Return True if this node is the coordinator, which makes the cluster-wide decisions."""
 
     async def check_storage(self, kind: QuorumStorageKind, path: str) -> tuple[Problem, ...]:
-        """Test a disk or directory as quorum storage, and return the problems. Other users of it are not disturbed."""
+        """Test whether a disk or directory can be quorum storage, without disturbing its users. Return the problems."""
 
     async def check_node(self, request: PreflightRequest) -> PreflightResult | None:
         """Run a resource type's preflight check for a new resource on this node. Return None on timeout."""
@@ -134,12 +134,12 @@ class Context(ReadContext, Protocol):
     async def newest_witness_log(self, log: RaftLogPosition, *, save: bool) -> RaftLogPosition:
         """Return the highest Raft log position that this node has recorded for the witness host's etcd member.
 
-        `log` is the position that the witness host reports now. If `save` is True, this node records it.
+        `log` is the position that the witness host reports now. If `save` is True, this node records `log`.
         """
 
     @property
     def prevents_quorum(self) -> bool:
-        """Return True if this node was started so that it never forms a cluster (PreventQuorum)."""
+        """Return True if this node was started in a mode in which it may join a running cluster, but not form one."""
 
     @property
     def console_port(self) -> int:
@@ -182,6 +182,6 @@ class CertificateIssuer(Protocol):
     def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyRotationProgress]:
         """Sign the certificate of a witness host.
 
-        Return it and the certificates of the node CAs, both in PEM format, and this node's progress in rotating the
-        shared keys.
+        Return that certificate and the node CA certificates, both in PEM format, and this node's progress in the
+        current key rotation.
         """

@@ -1,7 +1,7 @@
 """Identify the credential that grants a caller access: a password, a certificate or a node (decision 0224).
 
-Requests, sessions, sign-in links and join tokens refer to a credential, and are valid only while the store has its
-record.
+Each request, session, sign-in link and join token carries the id of a credential. Deleting the credential from the
+store invalidates all of them.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def certificate_credential(key: str, certificate: UserCertificate) -> str:
 
 
 def node_credential(node: int) -> str:
-    """Return the credential id under which a node, or its root user, has access. Node numbers are never reused."""
+    """Return the credential id for requests from a node or its local root user. Node numbers are never reused."""
     return f"node {node}"
 
 

@@ -1,6 +1,6 @@
-"""Refuse a disk that a resource or the quorum already uses under the same name.
+"""Refuse a disk that is already in use by a resource or as the quorum disk.
 
-Only a node that sees the disk can detect other names for it (`node.tasks.disk_claims`).
+Only device names are compared here. The nodes detect different names for the same disk (`node.tasks.disk_claims`).
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def disk_conflict_problems(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem for each disk newly assigned to this resource that another resource or the quorum uses."""
+    """Return a problem for each new disk of this resource that is the quorum disk or belongs to another resource."""
     current, quorum, found = view.resources.get(spec.id), view.quorum_spec, list[Problem]()
     for name, disk in _disks(types, spec).items():
         if current is None or current.record.properties.get(name) != disk:

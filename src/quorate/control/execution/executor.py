@@ -1,7 +1,7 @@
-"""Commit a command's transaction to the store. On a conflict, retry with a newer cache.
+"""Commit a command's transaction to the store. On a conflict, rerun the command on the newer cluster state.
 
-Every transaction has an audit record whose key must be absent, so it is applied only once even if it is sent twice. A
-transaction with an unknown outcome can therefore be resent (design §4 rule 8).
+Every transaction creates a unique audit record, and fails if that record exists. So a transaction with an unknown
+outcome can safely be resent (design §4 rule 8).
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ STORE_RETRY_DELAY_S: Final = 0.05
 
 
 class CommittedChange(LocalValue, Generic[A]):
-    """A change that was committed to the store. Caches older than `revision` do not show it."""
+    """A change that was committed to the store at `revision`, with the result of its command."""
 
     result: A
     revision: int
@@ -99,10 +99,10 @@ class ChangeOutcomeUnknown(Exception):
 
 
 class DryRunResult(Exception):
-    """Raised instead of committing if the caller requested a preview.
+    """Raised instead of committing a change if the caller requested a dry run.
 
-    `changed_view` is a copy of the cache that shows the cluster as it would be after the change. `has_changes` is False
-    if the command would change nothing.
+    `changed_view` is the cluster state as it would be after the change. `has_changes` is False if the command would
+    change nothing.
     """
 
     def __init__(self, result: Value, changed_view: ClusterView, *, has_changes: bool) -> None:
@@ -120,9 +120,10 @@ def changed_view(view: ClusterView, change: Transaction[A]) -> ClusterView:
 
 
 def with_spec_order_guard(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
-    """Add a guard that fails if any spec has changed since `view`, so that spec changes are serialized.
+    """Serialize configuration changes: make the transaction fail if any spec has changed since `view`.
 
-    Rules such as "no two databases share a directory" depend on objects that the transaction does not write.
+    This is needed because rules such as "no two databases share a directory" span objects that the transaction does not
+    write.
     """
     written = {write.key for write in change.writes}
     if keys.LAST_SPEC_WRITE in written or not any(key.startswith(keys.SPEC) for key in written):
@@ -220,10 +221,10 @@ async def _execute(
 
 
 def guards_for_corrupt_records(view: ClusterView, guards: Iterable[Guard]) -> tuple[Guard, ...]:
-    """Return the guards, with those on corrupt records replaced by a check of the record's actual revision.
+    """Return the transaction guards (preconditions), adjusted so that corrupt records can be overwritten.
 
-    The cache lacks the current version of a corrupt record, so the original guard would never hold, and the record
-    could not be overwritten.
+    The cache skips a corrupt record, so a guard built from the cache would always fail. Such a guard is replaced by one
+    that expects the corrupt record's revision.
     """
     revisions = ((g, view.corrupt_revision(g.key)) for g in guards)
     return tuple(g if revision is None else KeyUnchanged(g.key, revision) for g, revision in revisions)
@@ -237,10 +238,9 @@ def _was_already_written(committed: CommitResult, change: Transaction[A]) -> boo
 async def read_store(
     context: Context, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
 ) -> StoreSnapshot:
-    """Read keys and prefixes from the store. Raise TemporarilyRefused if it is unavailable.
+    """Read keys and prefixes from the store. Raise TemporarilyRefused if the store stays unavailable.
 
-    `timeout_s` applies to each attempt. Most changes start with a read, so this also retries for
-    `STORE_RETRY_PERIOD_S`.
+    The read is retried for `STORE_RETRY_PERIOD_S` seconds. `timeout_s` applies to each attempt.
     """
     now = asyncio.get_running_loop().time
     refuses_at_s = now() + STORE_RETRY_PERIOD_S
@@ -296,9 +296,9 @@ async def _find_written(context: Context, change: Transaction[A]) -> CommitResul
 
 
 async def wait_for_cache(context: Context, revision: int, *, is_required: bool = True) -> None:
-    """Wait until the cache has reached this revision.
+    """Wait until this node's cache of the store has reached this revision.
 
-    On timeout, raise TemporarilyRefused, or return if `is_required` is false.
+    On timeout, raise TemporarilyRefused if `is_required` is True, and otherwise just return.
     """
     try:
         async with asyncio.timeout(CACHE_CATCH_UP_TIMEOUT_S):

@@ -1,4 +1,4 @@
-"""The states of groups and resources, as their owners report them, for commands and queries."""
+"""Derive the states of groups and resources from the status reports of their owner nodes."""
 
 from __future__ import annotations
 
@@ -30,9 +30,10 @@ _STATES_BY_ACTIVITY = ("unable_to_stop", "online", "starting", "stopping", "fail
 
 
 def representative_resource(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
-    """For a resource of a cloned group, return its counterpart in the most active instance, for display.
+    """Return the resource whose status is displayed for `resource`. Usually that is `resource` itself.
 
-    For any other resource, return the resource itself.
+    In a cloned group, it is one of the resource's per-node instances, chosen by state: for example, online before
+    failed.
     """
     nodes = sorted(view.instances.get(resource.group, ()))
     instances = [known.record for node in nodes if (known := view.resources.get(instance_id(resource.id, node)))]
@@ -42,7 +43,7 @@ def representative_resource(view: ClusterView, resource: ResourceSpec) -> Resour
 
 
 def assignment_of(view: ClusterView, group: str) -> Assignment | None:
-    """Return the coordinator's record of which node owns the group, or None if the group has not been placed."""
+    """Return the record of which node owns the group, or None if no owner has been chosen yet."""
     known = view.assignments.get(group)
     return known.record if known else None
 
@@ -50,7 +51,7 @@ def assignment_of(view: ClusterView, group: str) -> Assignment | None:
 def resource_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
     """Return the status of a resource as last reported by its owner node.
 
-    If the owner has not reported since it last joined, the resource is considered offline (rule 14).
+    If the owner has not reported since it last joined the cluster, the resource is offline (design §4 rule 14).
     """
     resource = representative_resource(view, resource) if view.instances.get(resource.group) else resource
     status = last_group_status(view, resource.group)
@@ -59,10 +60,10 @@ def resource_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus
 
 
 def last_group_status(view: ClusterView, group: str) -> GroupStatus | None:
-    """Return the group status that its owner last reported since joining, or None.
+    """Return the group's last status from its owner node, or None if there is none since that node last joined.
 
-    The report may predate the group's current assignment, so it is meant for display. Decisions use only reports under
-    the current assignment.
+    The report may be older than the latest placement decision for the group. So use it for display, and not for
+    failover decisions.
     """
     assignment = assignment_of(view, group)
     known = view.facts.get((assignment.owner, group)) if assignment is not None else None
@@ -72,10 +73,10 @@ def last_group_status(view: ClusterView, group: str) -> GroupStatus | None:
 
 
 def is_intent_acknowledged(view: ClusterView, group: str) -> bool:
-    """Return True if the group's owner has reported a status since the group's desired state last changed.
+    """Return True if the group's owner node has seen the latest desired state, or if there is no live owner.
 
-    Without this check, a group that was just started and then stopped could look offline too early. Also return True if
-    the group has no live owner, because then nobody has to acknowledge the change.
+    Until then, the owner's reports are outdated. For example, a group that was started and immediately stopped could
+    look offline while it is still starting.
     """
     if instances := view.instances.get(group):
         return all(is_intent_acknowledged(view, instance) for instance in instances.values())
@@ -92,7 +93,7 @@ def is_intent_acknowledged(view: ClusterView, group: str) -> bool:
 def display_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
     """Return the status of a resource for display.
 
-    This is what its owner node last reported, unless that node has failed or lost its lease since (rule 14).
+    This is the owner node's last report. If that node has since failed or lost its lease, it is offline or failed.
     """
     resource = representative_resource(view, resource) if view.instances.get(resource.group) else resource
     assignment = assignment_of(view, resource.group)
@@ -124,8 +125,9 @@ def state_of_resource(view: ClusterView, resource: ResourceSpec) -> DisplayResou
 def state_of_group(view: ClusterView, group: str) -> GroupState:
     """Return the state of a group, derived from the states of its resources.
 
-    A group without resources is offline. Non-critical resources that could not start are ignored. A group that should
-    be online, but that the cluster does not start, is on hold. A cloned group is online as long as one instance is.
+    A group without resources is offline. Non-critical resources that could not start are ignored. The state is
+    `on_hold` if the group should be online, but the cluster does not start it. A cloned group is online if any instance
+    is.
     """
     if view.instances.get(group) or (group in view.groups and view.groups[group].record.is_cloned):
         states_seen = {state_of_group(view, instance) for instance in view.instances.get(group, {}).values()}

@@ -1,8 +1,8 @@
 """Idempotent requests: detect whether a change was already made when a client retries it.
 
-A client that got no response cannot know whether its change was made. So the client chooses the id of the change. The
-audit record has this id, and is written in the same transaction. The change is thus made at most once, however often
-and to whichever nodes the request is sent (decision 0190).
+A client that got no response cannot know whether its change was made. So the client sends a change id as an idempotency
+key. The transaction that makes the change also creates an audit record with this id. A retry finds that record, on any
+node, and changes nothing (decision 0190).
 """
 
 from __future__ import annotations
@@ -53,9 +53,9 @@ def is_recent_change_id(context: Context, change_id: str) -> bool:
 
 
 def check_new_change_id(context: Context, change_id: str) -> None:
-    """Raise Refused if the id of a new change is not recent.
+    """Raise Refused if the timestamp in a new change's id is too far from this node's clock.
 
-    The history of changes is sorted by the time in the id, and old records are deleted.
+    The history is sorted by that timestamp, and old records are deleted, so a retry with an old id might go undetected.
     """
     if not is_recent_change_id(context, change_id):
         raise Refused(

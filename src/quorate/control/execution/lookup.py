@@ -36,7 +36,7 @@ def find_or_refuse(find: Callable[[ClusterView, str, list[Problem]], T | None], 
 
 
 def find_group(view: ClusterView, name: str, problems: list[Problem], where: str = "group") -> GroupSpec | None:
-    """Return the group with this name or id, or add a problem and return None. Clone instance names are rejected."""
+    """Return the group with this name or id, or add a problem and return None. `GROUP@NODE` is not accepted."""
     found = view.stored_groups.get(name)
     spec = found.record if found else view.find(view.stored_groups, name)
     if spec is None and (instance := parse_instance_name(view, name)) is not None:
@@ -52,7 +52,7 @@ def find_group(view: ClusterView, name: str, problems: list[Problem], where: str
 
 
 def parse_instance_name(view: ClusterView, name: str) -> tuple[GroupSpec, NodeSpec] | None:
-    """Return the group and the node for an instance name such as `proxy@node2`, even if it is not running."""
+    """Return the cloned group and the node in a name such as `proxy@node2`, or None if either does not exist."""
     own, at, node_part = name.partition(INSTANCE_SEPARATOR)
     group = find_group(view, own, []) if at else None
     node = find_node(view, node_part, []) if group is not None and group.is_cloned else None
@@ -70,7 +70,7 @@ def find_group_or_instance(view: ClusterView, name: str, problems: list[Problem]
 
 
 def find_instance_resource(view: ClusterView, name: str, problems: list[Problem]) -> ResourceSpec | None:
-    """Return the resource with this name or id, including that of an instance, such as `proxy@node2/haproxy`."""
+    """Return the resource with this name or id. Also accept a clone instance, such as `proxy@node2/haproxy`."""
     if known := view.resources.get(name):
         return known.record
     group_name, _, own = name.rpartition("/")
@@ -215,10 +215,10 @@ def find_each(
 
 
 def guard_group(view: ClusterView, group: str) -> Guard:
-    """Return a guard that the group's spec is unchanged.
+    """Return a transaction guard (precondition) that fails if the group's spec has changed.
 
-    Commands that create, change or delete a group's resources use this guard and rewrite the group's spec, which
-    serializes them. Otherwise two concurrent commands could create a dependency cycle, or delete a group that still has
+    Every command that changes a group's resources uses this guard and rewrites the group's spec, so such commands are
+    serialized. Otherwise two concurrent commands could create a dependency cycle, or delete a group that still has
     resources.
     """
     known = view.groups.get(group)

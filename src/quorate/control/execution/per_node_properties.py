@@ -1,4 +1,4 @@
-"""Translate the keys of per-node property values between node names (shown) and node numbers (stored)."""
+"""Convert per-node property keys between the displayed form, `network@n2`, and the stored form, `network@2`."""
 
 from __future__ import annotations
 

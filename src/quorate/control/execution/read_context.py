@@ -1,8 +1,7 @@
-"""The read-only interface that queries need of a node, and a frozen copy of it for queries in a thread.
+"""The read-only interface through which queries access a node, and an immutable copy for use in threads.
 
-The cache changes only in the daemon's event loop. In a large cluster, a query about everything takes a second or two,
-and must not block this loop. Copying the cache is a hundred times faster. So the event loop only makes the copy, and a
-thread runs the query on it.
+In a large cluster, a query can take seconds, and must not block the daemon's event loop. But that loop keeps updating
+the cached cluster state. So the loop makes a copy of the state, which is fast, and a thread runs the query on the copy.
 """
 
 from __future__ import annotations
@@ -110,9 +109,9 @@ class FrozenReadContext(LocalValue):
 
 
 def not_formed_error(context: ReadContext) -> Refused:
-    """Return the error that queries raise if the cache contains no cluster yet.
+    """Return the error that queries raise if this node has not read the cluster's record from the store yet.
 
-    It includes the problems that the store reports.
+    The error includes any problems that etcd reports.
     """
     return Refused([error("cluster_not_formed"), *context.store_problems()])
 

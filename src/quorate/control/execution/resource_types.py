@@ -1,6 +1,6 @@
-"""The interface to resource types that commands and queries need.
+"""The interface through which commands and queries look up resource types.
 
-A higher layer loads the resource types and passes them in.
+The daemon provides the implementation, which loads the types.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 class TypeNotLoaded(Exception):
-    """Raised if loading a type needs a subprocess, which would block the event loop. See `retry_with_types_loaded`."""
+    """Raised if a resource type must be loaded first, which would block the event loop (`retry_with_types_loaded`)."""
 
     def __init__(self, type_name: str, code: str | None = None) -> None:
         super().__init__(type_name)
@@ -41,14 +41,14 @@ class TypeCatalogue(Protocol):
     def read_code(self, type_name: str, code: str) -> Manifest | str:
         """Load a resource type from source code. Return its manifest, or an error message if it is unusable.
 
-        Raises TypeNotLoaded in the event loop, unless a thread has already loaded this code.
+        If called in the event loop, raises TypeNotLoaded unless the code has already been loaded in a thread.
         """
         ...
 
     def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
-        """Run a resource type's validation on the properties of resource `name`. Return the violation, or None.
+        """Have a resource type validate the property `values` of resource `name`. Return its rejection, or None.
 
-        This can take seconds. Call it only with values that the type's manifest allows.
+        This can take seconds. The values must already have been checked against the type's property definitions.
         """
         ...
 

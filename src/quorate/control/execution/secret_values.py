@@ -54,10 +54,10 @@ def command_to_set_secret(view: ClusterView, holder: SecretHolder, name: str) ->
 
 
 def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: ChangeContext) -> H:
-    """Return the resource, fence device or alert receiver with the given secret values encrypted in it.
+    """Return the resource, fence device or alert receiver with the secrets in `given` encrypted and set.
 
-    None removes a secret. An unchanged value is not encrypted again, except in a preview: previews leave no audit
-    record, so they must not allow testing guesses. Raises Refused if this node cannot encrypt.
+    A value of None removes the secret. An unchanged secret keeps its ciphertext, except in a dry run, which must not
+    reveal whether a guessed value is correct. Raises Refused if this node cannot encrypt.
     """
     keys, made = change_context.secret_keys, dict(holder.secrets)
     for name, value in given.items():
@@ -111,9 +111,9 @@ def decrypt_resource_secrets(
 def add_secret_placeholders(
     view: ClusterView, known: Versioned[H] | None, key: str, secrets: Mapping[str, Secret]
 ) -> Transaction[ChangeResult]:
-    """Add placeholders for the secrets of an object created from the history or from a configuration file.
+    """Add empty placeholders for an object's secrets, and warn that an administrator must set their values.
 
-    Neither contains secret values, so an administrator must set them. `key` is the object's store key.
+    This is for objects created from the change history or a configuration file. `key` is the object's store key.
     """
     if known is None:  # the object was not created, for example because its group does not exist any more
         return no_change(ChangeResult(id=key, name=key, changed=False))

@@ -1,7 +1,7 @@
-"""Convert the specs in the store to plain dicts, and diff two versions of a spec.
+"""Convert specs (the stored configuration records of objects) to plain dicts, and diff two versions of a spec.
 
-Each record is flattened. An entry of a nested mapping gets a dotted name, such as `properties.address`, so that changes
-to different properties of one resource can be told apart.
+For a diff, nested mappings are flattened to dotted names, such as `properties.address`, so that each changed property
+is listed separately.
 """
 
 from __future__ import annotations
@@ -124,7 +124,7 @@ def diff_object(
 ) -> ObjectChange | None:
     """Return the diff between two versions of an object, or None if they are equal.
 
-    Other objects in the diff are shown under their current names.
+    References to other objects are shown with the current names of those objects.
     """
     found = spec_class_of(key)
     if found is None or before == after:
@@ -142,7 +142,7 @@ def diff_object(
 
 
 def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> FieldChange:  # noqa: ANN401 - JSON
-    """Describe a field's change for the history. Viewers can read it, so secrets and type code are masked."""
+    """Describe a field's change for the history. Secrets and source code are masked, since all users can read it."""
     if field == "code":
         old, new = (code_digest(code.encode()) if isinstance(code, str) else None for code in (before, after))
         return FieldChange(field="version", before=old, after=new)

@@ -1,6 +1,6 @@
-"""Wait until a started group or resource is stable, because a program can exit right after its start.
+"""Wait until a started group or resource has kept running briefly, since a program can exit right after its start.
 
-A start is complete only when the health check has passed once (decisions 0154 and 0214).
+A resource's health check must also pass, if it has ever passed before (decisions 0154 and 0214).
 """
 
 from __future__ import annotations
@@ -68,9 +68,9 @@ async def wait_until_stable(
 async def wait_for_new_health_checks(
     context: Context, changed: str, timeout_s: float, *, until_passed: bool
 ) -> list[Problem]:
-    """Wait briefly for the health checks of a group or resource that have never passed. Return a warning for each.
+    """Wait briefly for health checks that have never passed. Return a warning for each that still has not.
 
-    The wait ends with the first result of each check, or with its first success if `until_passed` is True.
+    `changed` is a group or resource id. Wait for each check's first result or, with `until_passed`, its first success.
     """
 
     def are_tried(view: ClusterView) -> WaitOutcome:

@@ -1,6 +1,6 @@
 """Wait until an operation is done, has failed, or times out (behaviours 06 A-6).
 
-The condition is evaluated each time the cache changes. The operation continues even if nobody waits for it.
+A wait condition is evaluated whenever the cached cluster state changes. A timeout does not cancel the operation.
 """
 
 from __future__ import annotations
@@ -72,9 +72,9 @@ async def wait_for(context: Context, condition: WaitCondition, timeout_s: float,
 
 
 async def wait_for_heartbeats_to_stop(context: Context, node: int, timeout_s: float) -> WaitOutcome:
-    """Wait until the node's sentinel stops sending heartbeats.
+    """Wait until this node receives no more heartbeats from `node`.
 
-    The sentinel is the last process of a node to exit.
+    That shows that `node` has stopped completely, because the process that sends heartbeats is the last to exit.
     """
     try:
         async with asyncio.timeout(min(timeout_s, MAX_WAIT_TIMEOUT_S)):
@@ -90,8 +90,8 @@ async def wait_for_heartbeats_to_stop(context: Context, node: int, timeout_s: fl
 def until_group_online(group: str, target: int = 0, move: str = "") -> WaitCondition:
     """Return a condition that is met when every resource of the group that should be online is online.
 
-    With `target`, the group must also have moved to this node. The condition fails if the owner gave up and no other
-    node takes the group, or if the group was stopped again.
+    With `target`, the group must also be on that node. The condition fails if the group has failed and will be neither
+    restarted nor failed over, or if someone has stopped the group.
     """
     moved = until_group_moved(group, move, target.__eq__)
 
@@ -126,7 +126,7 @@ def _clone_start_outcome(view: ClusterView, group: str) -> WaitOutcome:
 def until_core_group_online(restart: str) -> WaitCondition:
     """Return a wait condition that is met when the cluster's virtual IP is online.
 
-    `restart` is the id of the request that restarts the address after a change, or "" if there is none.
+    If the IP address was changed, `restart` is the id of the request to restart its resource. Otherwise it is "".
     """
     restarted, online = until_resource_failed(CORE_ADDRESS_RESOURCE_ID, restart), until_group_online(CORE_GROUP_ID)
 
@@ -248,10 +248,9 @@ def until_resource_failed(resource: str, request: str) -> WaitCondition:
 
 
 def until_resource_maintenance(resource: str, *, on: bool) -> WaitCondition:
-    """Return a condition that is met when the resource has entered or left maintenance.
+    """Return a condition that is met when the resource has entered (`on`) or left maintenance mode.
 
-    During maintenance, the resource host ignores the resource's health checks. The condition fails if the resource is
-    deleted, or is not running when maintenance should start.
+    The condition fails if the resource is deleted, or if it should enter maintenance but is not running.
     """
 
     def check(view: ClusterView) -> WaitOutcome:
@@ -304,7 +303,8 @@ def groups_owned_by(view: ClusterView, node: int) -> list[str]:
 def until_node_evicted(node: int) -> WaitCondition:
     """Return a wait condition that is met when the node has been removed from the cluster.
 
-    It fails if the eviction is canceled, or is blocked by groups that cannot move or by the node's quorum vote.
+    The condition fails if the eviction is canceled, if a group cannot move away, or if the quorum needs the node's
+    vote.
     """
 
     def check(view: ClusterView) -> WaitOutcome:
@@ -321,9 +321,9 @@ def until_node_evicted(node: int) -> WaitCondition:
 
 
 def until_vote_removed(node: int) -> WaitCondition:
-    """Return a condition that is met when a node with weight 0 has lost its vote.
+    """Return a condition that is met when a node with weight 0 (never vote) has lost its quorum vote.
 
-    For any other weight it is met immediately: such a node gets its vote when the voting rules allow it.
+    For a node with any other weight, the condition is met immediately.
     """
 
     def check(view: ClusterView) -> WaitOutcome:
@@ -337,15 +337,15 @@ def until_vote_removed(node: int) -> WaitCondition:
 
 
 def until_node_stopped(node: int) -> WaitCondition:
-    """Return a condition that is met when the node has left the cluster."""
+    """Return a condition that is met when the node is no longer up."""
     return lambda view: "pending" if node in view.authority.up() else "done"
 
 
 def until_node_restarted(node: int, previous: str) -> WaitCondition:
     """Return a wait condition that is met when the node has restarted and rejoined the cluster.
 
-    Its incarnation must differ from `previous`, and its stop request must be cleared, because a node can also get a new
-    incarnation before it stops.
+    `previous` is the node's incarnation (an id that changes at each join) before the restart. A node can rejoin without
+    restarting, so its stop request must also have been cleared.
     """
 
     def check(view: ClusterView) -> WaitOutcome:

@@ -1,4 +1,4 @@
-"""Copy what a request needs of its node, so that a worker process can handle it. This context is read-only."""
+"""Build a read-only copy of the node's request context, so that a worker process can handle a query."""
 
 from __future__ import annotations
 

@@ -93,16 +93,16 @@ def _placement_obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s
 
 
 def _is_stopped(view: ClusterView, group: str) -> bool:
-    """Return True if the group is offline. A failed owner's last report is ignored: fencing is checked separately."""
+    """Return True if the group is offline, or should be offline and its owner is down. Fencing is not checked."""
     now = assignment_of(view, group)
     is_lost = now is not None and not view.owner_is_up(now)
     return is_group_offline(view, group) or (is_lost and not is_desired_online(view.intent(group)))
 
 
 def until_data_adopted(first: ClusterView, done: ChangeResult) -> WaitCondition:
-    """Return a wait condition that is met when the chosen node has adopted the database and owns the group.
+    """Return a wait condition that is met when the chosen node has the authoritative database and owns the group.
 
-    It fails if the node's replica reports a new error.
+    The condition fails if the replica on that node reports a new error.
     """
     earlier = _adoption_error(first, done.id)
 

@@ -1,7 +1,7 @@
-"""Refuse a new resource, such as a virtual machine, that the cluster would start although it is already running.
+"""Refuse to create a resource, such as a virtual machine, that already runs on a node other than its future owner.
 
-Before a start, only the chosen node checks whether the resource is running. So all nodes are queried before the
-resource is created.
+The cluster would start a second copy, because only the owner probes a resource before a start. So all nodes are probed
+before the resource is created.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Commands for the checkpoints of a resource (behaviours 02 §9.2; K-4, K-6, K-7, K-9).
+"""Commands for checkpoints: files and directories that follow a resource to its node (behaviours 02 §9.2).
 
-A checkpoint is part of its resource's spec, so it is backed up, restored, recorded in the history and deleted with the
-resource. These commands change nothing in the resource host (CK-06).
+A checkpoint is part of its resource's configuration, so it is backed up, restored and deleted with the resource (K-4,
+K-6, K-7, K-9). These commands do not affect the running resource (CK-06).
 """
 
 from __future__ import annotations
@@ -188,7 +188,7 @@ def _overlap(one: str, other: str) -> bool:
 
 
 def _shared_path_warnings(view: ClusterView, spec: ResourceSpec, path: str) -> tuple[Problem, ...]:
-    """Warn about other resources' checkpoints that overlap the path: on one node, they overwrite each other (K-6)."""
+    """Warn if the path overlaps another resource's checkpoint: on one node, they would overwrite each other (K-6)."""
     return tuple(
         warning("checkpoint_shared", where="path", resource=view.resource_name(known.record), path=point.path)
         for known in view.resources.values()

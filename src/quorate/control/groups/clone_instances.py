@@ -72,9 +72,9 @@ def _change(
 
 
 def clone_dependent_problems(view: ClusterView, group: GroupSpec, name: str) -> list[Problem]:
-    """Refuse to stop a cloned group that running groups depend on: return the problem, or an empty list.
+    """Return a problem if a cloned group must not stop, because running groups depend on it.
 
-    `name` is the group or resource to stop, for the message.
+    `name` is the group or resource that the user asked to stop. It appears in the message.
     """
     names = [
         spec.name
@@ -88,7 +88,7 @@ def clone_dependent_problems(view: ClusterView, group: GroupSpec, name: str) -> 
 
 
 def require_single_instance(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:
-    """Raise Refused if `about` refers to a cloned group as a whole, where a command needs one instance."""
+    """Raise Refused if the group or resource `about` is cloned and does not identify a single instance."""
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
     if not is_clone_instance(group.id) and (instances := view.assigned_ids(group.id)) and group.is_cloned:
         example = view.group_name(instances[0]) + ("" if about is group else f"/{about.name}")

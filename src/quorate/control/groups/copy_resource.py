@@ -1,9 +1,8 @@
-"""Copy a resource: its type, properties, checkpoints, possible owners and dependencies (behaviours 03 §4).
+"""Copy a resource with its properties, checkpoints, possible owners and dependencies (behaviours 03 §4).
 
-In the same group, a copy depends on the same resources as the original. In another group, or on request, the original's
-dependencies are copied too. All copies are created in one transaction, by `create_resource`, so the usual rules apply.
-A copy starts offline, even if its group is online: the administrator must first change any address or directory that it
-shares with the original.
+The resources that the original depends on are copied too if the user asks for that, or if the target is another group.
+All copies are created in one transaction, and validated like any new resource. A copy is created offline, because the
+administrator must first change any address or directory that it shares with the original.
 """
 
 from __future__ import annotations

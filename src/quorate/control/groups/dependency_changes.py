@@ -1,7 +1,6 @@
-"""Add or remove a single dependency, and query dependencies (behaviours 03 §3).
+"""Add or remove a single dependency of a resource, and query dependencies (behaviours 03 §3).
 
-`control.groups.resource_definition` validates every dependency, so a single one follows the same rules as a complete
-expression.
+`control.groups.resource_definition` validates the resulting dependency expression.
 """
 
 from __future__ import annotations

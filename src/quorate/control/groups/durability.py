@@ -1,4 +1,4 @@
-"""Validate the durability properties of a replicated resource, and update them when a node is renamed."""
+"""Validate a resource's synchronous replication settings, and update the node names in them after a rename."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _DURABILITY_FIELDS: Final = (*_DEFAULTS, "standbys", "possible_owners")
 
 
 def durability_conflicts(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return the problems with a resource's synchronous replication settings that no set of nodes could satisfy."""
+    """Return the problems in a resource's synchronous replication settings that do not depend on the nodes."""
     if not manifest.is_replicated:
         return []
     if not manifest.keeps_acknowledged_changes:

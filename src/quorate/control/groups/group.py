@@ -1,6 +1,6 @@
 """Commands that create, change, delete, start and stop groups (behaviours 03 §4 to §6).
 
-The commands only record the desired state. The coordinator and the owner then bring the group into that state.
+The commands only record the desired state. The cluster then starts or stops the resources asynchronously.
 """
 
 from __future__ import annotations
@@ -149,7 +149,7 @@ def _to_spec_fields(view: ClusterView, values: Mapping[str, PropertyValue], prob
 
 
 def _owner_guards(view: ClusterView, group: str) -> tuple[Guard, ...]:
-    """Guard the owners' membership, so that the group's fencing requirement cannot be lowered as an owner fails."""
+    """Return transaction guards that fail if the membership state of a node that owns the group changes."""
     members = (view.authority.members.get(view.assignments[own].record.owner) for own in view.assigned_ids(group))
     return tuple(
         unchanged_guard(keys.member_key(member.record.node), member) for member in members if member is not None
@@ -213,9 +213,9 @@ def start_group(
 ) -> Transaction[ChangeResult]:
     """Start the group with all its resources, and reset its failure counts.
 
-    With `ignore_start_order`, the group does not wait for dependencies or the start order (behaviours 03 §10.2, 0x08).
-    With `on_current_owner`, it starts on its current owner, or moves to the best other node if a rule forbids that.
-    With `accept_loss`, it continues without its missing replicas.
+    With `ignore_start_order`, the group does not wait for other groups (behaviours 03 §10.2, 0x08). With
+    `on_current_owner`, it starts on its owner, or on the best other node if a placement rule excludes the owner. With
+    `accept_loss`, a primary is promoted although replicas are missing, which can lose data.
     """
     instance = parse_instance_name(view, name)
     spec = instance[0] if instance is not None else find_or_refuse(find_group, view, name)
@@ -274,7 +274,7 @@ def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: Chan
 def _owner_violation(view: ClusterView, spec: GroupSpec, owner: int) -> Reason | None:
     """Return the reason why the group cannot run on its owner node, or None if it can.
 
-    A drain is reported only if there is no other reason, because it can end while the group is still there.
+    Any other reason takes precedence over a drain of the node, because a drain is temporary.
     """
     found = placement_violation(view, spec, owner, runs=True)
     if found is None or found.code != "node_draining":
@@ -367,9 +367,9 @@ def rename_group(
 def _accepted_loss(
     view: ClusterView, spec: GroupSpec, change_context: ChangeContext, problems: list[Problem]
 ) -> AcceptedLoss | None:
-    """Record the user's decision to accept data loss and start without the missing replicas (decision 0202).
+    """Return a record of the user's consent to start without the missing replicas and lose data (decision 0202).
 
-    It holds for the current assignment only. If the decision is not possible, append the reasons to `problems`.
+    The consent covers only the current primary election. Reasons to refuse it are appended to `problems`.
     """
     known = view.assignments.get(spec.id)
     choosing = known is not None and known.record.phase == "choose"

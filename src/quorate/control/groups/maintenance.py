@@ -1,7 +1,7 @@
 """Start and end maintenance mode for a group, a node or the whole cluster.
 
-`core.failover.maintenance` and `core.group_run` define what the cluster does not do during maintenance. Maintenance of
-a single resource follows other rules (`control.groups.resource_maintenance`).
+Maintenance mode blocks automatic starts, stops and moves (`core.failover.maintenance`, `core.group_run`). For a single
+resource, see `control.groups.resource_maintenance`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Commands that move groups and cancel moves (behaviours 03 §10).
 
-These commands only write a request. The coordinator executes it, refuses it with a reason, or queues it
-(`core.failover.moves`).
+These commands only write a request to etcd. The coordinator (the cluster's leader node) then executes, refuses or
+queues the request (`core.failover.moves`).
 """
 
 from __future__ import annotations

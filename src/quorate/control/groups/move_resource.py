@@ -1,7 +1,7 @@
-"""Move a resource to another group, with all resources that are connected to it (behaviours 03 §4).
+"""Move a resource to another group, with all resources that are linked to it (behaviours 03 §4).
 
-Dependencies and start order never cross groups, so all resources that they connect must move together. All of them must
-be offline, because running ones would be stopped in the new group.
+Resources that are linked by a dependency or by start order must be in one group, so they move together. All of them
+must be offline, because the move would otherwise stop them.
 """
 
 from __future__ import annotations
@@ -141,7 +141,7 @@ def _not_offline_problems(view: ClusterView, member: ResourceSpec) -> list[Probl
 
 
 def _owner_guards(view: ClusterView, group: str) -> list[Guard]:
-    """Guard the group's assignment and its owner's records, so that no resource of the group starts meanwhile."""
+    """Return transaction guards that fail if the group's placement, its status or its owner's membership changes."""
     known = view.assignments.get(group)
     if known is None:
         return [unchanged_guard(keys.ASSIGNMENT + group, None)]

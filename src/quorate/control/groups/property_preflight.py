@@ -23,9 +23,9 @@ from quorate.model.text.formatting import join_names
 def properties_for_preflight(
     manifest: Manifest, given: Mapping[str, PropertyValue], current: ResourceSpec | None
 ) -> dict[str, PropertyValue] | None:
-    """Merge `given` into a resource's properties for testing on the nodes, without secrets.
+    """Return the properties that the nodes should test: the current ones, updated with `given`, without secrets.
 
-    Return None if the result is invalid or unchanged, so that there is nothing to test.
+    Return None if there is nothing to test, because the merged properties are invalid or unchanged.
     """
     previous = current.properties if current is not None else {}
     secrets = {one.name for one in manifest.properties if one.secret}
@@ -41,8 +41,8 @@ def preflight_problems(
 ) -> list[Problem]:
     """Convert the nodes' preflight results for a resource's properties into problems.
 
-    None means that a node did not respond. That is a problem only for an existing resource, because a new resource's
-    first start reveals every fault.
+    A None in `responses` means that the node did not respond. This is reported only if `is_new` is False, because the
+    first start of a new resource reveals any fault anyway.
     """
     nodes_by_reason = dict[str, list[str]]()
     for node, response in responses.items():

@@ -1,7 +1,6 @@
 """Commands that restart or rebuild one replica while the primary keeps running.
 
-They only write a request, which the replica's node executes. The replication logic treats the result like any stopped
-or diverged replica.
+The commands only write a request to etcd. The replica's node executes the request.
 """
 
 from __future__ import annotations
@@ -104,7 +103,7 @@ def _unavailable_problem(
 
 
 def replica_request_node(view: ClusterView, done: ChangeResult) -> int:
-    """Return the number of the node whose replica the change `done` restarts or rebuilds, or 0 if there is none."""
+    """Return the number of the node whose replica is to be restarted or rebuilt by the command `done`, or 0."""
     requests = view.intent(done.id).replica_requests
     return next((node for node, request in requests.items() if request.id == done.operation), 0)
 

@@ -1,8 +1,7 @@
-"""Check the preconditions for creating or starting a resource (behaviours 03 §3, §4, §6.1).
+"""Check the preconditions for creating, starting, stopping or deleting a resource (behaviours 03 §3, §4, §6.1).
 
-A resource needs valid properties and its required dependencies. Some types allow only one resource. A type can also
-lock its resource against stops and moves until it goes offline (behaviours 03 §14.1, error 5960 in Windows Server
-failover clusters).
+A resource needs valid properties, and the dependencies that its type requires. Some types allow only one resource. A
+type can also lock a running resource, which blocks stops and moves (behaviours 03 §14.1).
 """
 
 from __future__ import annotations
@@ -120,14 +119,14 @@ def deletion_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> l
 
 
 def deletion_guards(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Guard]:
-    """Return transaction guards that fail if a node goes down, if deleting these resources needs all nodes."""
+    """Return guards that fail a deletion if a node goes down; none unless one of the resources needs all nodes up."""
     if not any(resource.delete_requires_all_nodes for resource in resources):
         return []
     return [unchanged_guard(keys.member_key(node), known) for node, known in sorted(view.authority.members.items())]
 
 
 def required_dependency_names(manifest: Manifest) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the types and the classes that resources of this type must depend on."""
+    """Return the resource types and resource classes (such as storage) that resources of this type must depend on."""
     wanted = manifest.required_dependencies
     types = tuple(" or ".join(one.type_names) for one in wanted if one.type_names)
     return types, tuple(one.resource_class.name.lower() for one in wanted if one.resource_class is not None)

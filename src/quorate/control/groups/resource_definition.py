@@ -1,8 +1,7 @@
 """Commands that create and change resources (behaviours 03 §3 and §4, behaviours 05 §4).
 
-All validation uses the type's manifest, so the type's code does not run. Each transaction guards the group's spec
-(`lookup.guard_group`), which serializes changes to a group's resources. So a check across all resources of a group
-still holds at commit time.
+The commands validate against the resource type's manifest. Changes to the resources of one group are serialized
+(`lookup.guard_group`), so a check across these resources still holds at commit time.
 """
 
 from __future__ import annotations
@@ -89,8 +88,8 @@ def validate_with_type(
 ) -> list[Problem]:
     """Run the resource type's validation code on a resource's properties, and return the problems.
 
-    It is skipped if the properties already violate the type's manifest. `current` is the resource if it exists.
-    `secrets` names further secret properties. This can take seconds, so run it in a thread.
+    The code is not run if the properties violate the type's manifest. `current` is None for a new resource. `secrets`
+    names additional properties to treat as secret. This can take seconds, so call it in a thread.
     """
     manifest = types.find(type_name)
     if manifest is None:
@@ -135,8 +134,9 @@ def create_resource(
 ) -> Transaction[ChangeResult]:
     """Create a resource. If its group should be online, the resource starts immediately.
 
-    `later_secrets` names secret properties whose values are set later, although the type may require them. `running_on`
-    says where the resource is already running. With `stays_offline`, it may have the same address as another resource.
+    `later_secrets` names secret properties whose values will be set later. `running_on` holds the nodes on which the
+    resource already runs. With `stays_offline`, an exclusive value, such as an address, may duplicate that of another
+    resource in the group.
     """
     types, problems = change_context.types, [*name_problems(request.name, "name"), *violations]
     group = find_group(view, request.group, problems)
@@ -328,7 +328,7 @@ def _data_directory_conflicts(view: ClusterView, manifest: Manifest, spec: Resou
 
 
 def _address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Refuse a virtual IP that is a subnet's reserved address, or a node's address, which a failover would steal."""
+    """Refuse a virtual IP that is reserved in its subnet or that belongs to a node."""
     if manifest.resource_class is not ResourceClass.NETWORK:
         return []  # the type only refers to addresses, and does not configure them
     owners = {ip_address(own): known.record for known in view.nodes.values() for own in known.record.addresses.values()}
@@ -353,9 +353,9 @@ def _address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec)
 def _shared_value_problems(
     view: ClusterView, manifest: Manifest, spec: ResourceSpec, accepted: Mapping[str, PropertyValue]
 ) -> list[Problem]:
-    """Report values of exclusive properties that another resource of the same type also has.
+    """Report each property that must be unique, but has the same value in another resource of the same type.
 
-    In the same group, that is an error, unless the value is in `accepted`. In another group, it is a warning.
+    A duplicate is an error if both resources are in one group and the value is not in `accepted`, else a warning.
     """
     if manifest.resource_class is ResourceClass.STORAGE:
         return []  # `disk_conflict_problems` refuses a shared disk
@@ -381,7 +381,7 @@ def _shared_value_problems(
 
 
 def _unit_warnings(view: ClusterView, type_name: str) -> list[Problem]:
-    """Warn that nodes that are down could start the new resource's systemd unit at their next boot."""
+    """Warn if nodes are down: they could start the new resource's systemd unit on their own at the next boot."""
     unit, up = unit_name_of_type(type_name), view.authority.up()
     absent = ", ".join(sorted(known.record.name for node, known in view.nodes.items() if node not in up))
     return [warning("unit_on_absent_nodes", where="type", unit=unit, nodes=absent)] if unit and absent else []
@@ -429,9 +429,9 @@ def type_defaults(manifest: Manifest) -> dict[str, PropertyValue]:
 def _read_common(
     given: Mapping[str, PropertyValue], manifest: Manifest | None
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
-    """Parse the given common properties, and substitute the type's defaults where they are requested.
+    """Parse the properties that all resource types share, such as timeouts. Return the values and the problems.
 
-    Null requests the default. For a poll interval, so does a number with all bits set.
+    None selects the resource type's default. For a poll interval, `NEVER_MS` also selects the default.
     """
     values, problems = parse_common_properties(RESOURCE_SCHEMA, given, "common")
     defaults = type_defaults(manifest) if manifest else {}

@@ -1,8 +1,7 @@
 """Start and end maintenance mode for one resource (behaviours 03 §14.2).
 
-During maintenance, `resource_host.lifecycle.state_machine` ignores the resource's failed health checks. If the resource
-stops for another reason, it is restarted as usual. Maintenance is valid only under the group's current assignment, so
-it ends with a move, a failover or a node restart. The next change of the group's intent removes the stale record.
+During maintenance, the resource's failed health checks are ignored (`resource_host.lifecycle.state_machine`). If the
+resource stops for another reason, it is restarted as usual. A move, a failover or a node restart ends the maintenance.
 """
 
 from __future__ import annotations

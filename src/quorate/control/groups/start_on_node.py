@@ -1,8 +1,7 @@
 """Start a group on a given node, in one request (behaviours 03 §6.2).
 
-The rules for starting a group and for moving it both apply (`control.groups.group`, `control.groups.move`). The move
-and the desired state are written together, in one record. The owner starts nothing while a move is requested, unless
-the move is queued. So the group does not first start on its old node.
+The request is validated both as a start (`control.groups.group`) and as a move (`control.groups.move`). The start and
+the move are written atomically, so the group does not first start on its old node.
 """
 
 from __future__ import annotations

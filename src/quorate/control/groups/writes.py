@@ -1,8 +1,8 @@
-"""Build the transactions that write resource specs, and the intents of groups and nodes.
+"""Build the transactions that write a resource's configuration, or the desired state of a group or node.
 
-`core.placement` checks that no conflicting group runs on the node, and that the node has enough capacity. Two commands
-that start groups concurrently could both pass this check, and together break these rules. So each command guards the
-records that its check has read. If another command changes one of them first, the check is repeated.
+Two concurrent group starts could each pass the anti-affinity and capacity checks (`core.placement`), and together
+violate these rules. So a transaction fails if a record that the checks have read has changed. The command then repeats
+the checks.
 """
 
 from __future__ import annotations

@@ -22,9 +22,9 @@ MAX_NOTES_PER_INCIDENT: Final = 50
 def add_note(
     view: ClusterView, incident: str, request: NewIncidentNote, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Add a note to an incident, with its author and time.
+    """Add a note to an incident, with the note's author and time.
 
-    If it equals the newest note, it is taken for a duplicate request and nothing changes.
+    A note that equals the incident's newest note is ignored as a duplicate request.
     """
     found, text = find_or_refuse(find_incident, view, incident), request.text.strip()
     if not 0 < len(text) <= MAX_NOTE_LENGTH:

@@ -1,11 +1,10 @@
-"""List past changes, and show the values of one change or the diff between two revisions (decision 0072).
+"""List past configuration changes, and show one change or the diff between two revisions (decision 0072).
 
-Each change has an audit record, written in the same transaction. Changes are ordered by store revision, because their
+Each change has an audit record, written in the same transaction. Changes are ordered by etcd revision, because their
 timestamps come from different clocks.
 
-The specs and the whole history are read at the same revision. The specs at an older revision are reconstructed by
-undoing every later change, newest first. The cluster also makes changes itself, for example when it discovers a network
-or moves a vote. The previous values of those are not recorded. `control.history.revert` reverts a change.
+An older configuration is reconstructed by undoing every later change, newest first. Automatic changes, such as the
+discovery of a network, cannot be undone in this way, because their previous values are not recorded.
 """
 
 from __future__ import annotations
@@ -126,7 +125,7 @@ async def show_change(context: Context, id_or_revision: str) -> PastChangeView:
 
 
 def to_past_change_view(view: ClusterView, change: RecordedChange) -> PastChangeView:
-    """Return the API view of a change. Other objects in it are shown under their current names."""
+    """Convert a change to its API representation. Objects that it refers to appear under their current names."""
     record = change.record
     found = (diff_object(view, edit.key, edit.before, edit.after) for edit in change.edits)
     moves = view.planned_moves.get(change.revision)

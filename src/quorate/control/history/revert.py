@@ -1,12 +1,10 @@
-"""Revert a past change. The revert is validated, guarded and recorded like any other change (decision 0072).
+"""Revert a past configuration change. The revert is validated and recorded as a new change (decision 0072).
 
-It restores only the fields that the past change touched, so later changes to other fields stay. The fields are restored
-by ordinary commands, which refuse what they would refuse an administrator. The commands run in sequence on a copy of
-the cache, and all their guards and writes go into one transaction. Guards on keys that an earlier command wrote are
-dropped.
+Only the fields that the past change touched are restored, so later changes to other fields are kept. The revert runs
+ordinary commands in sequence on a copy of the cached cluster state, and commits all their writes in one transaction.
 
-Afterwards, the objects in the copy must be as they were before the past change. The revert is refused if it involves
-something that no command can restore, such as a node's number or a raised functional level.
+The revert is refused if any of these commands is refused, or if no command can restore a value, such as a node's
+number.
 """
 
 from __future__ import annotations

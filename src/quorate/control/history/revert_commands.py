@@ -1,8 +1,7 @@
-"""Find the ordinary commands that restore objects to an earlier state (decision 0072).
+"""Find the ordinary commands that restore configuration objects to an earlier state (decision 0072).
 
-The order avoids broken dependencies. First, added objects are deleted, each before the objects that it depends on.
-After that, deleted objects are created again, each after the objects that it depends on. Fields of existing objects are
-changed last. `control.history.revert` runs the commands in one transaction.
+The commands are ordered so that no dependency breaks. First, added objects are deleted, dependents first. Then deleted
+objects are recreated, dependents last. Finally, the fields of existing objects are restored.
 """
 
 from __future__ import annotations
@@ -69,7 +68,7 @@ RevertCommand = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]
 
 
 class RevertTarget(LocalValue):
-    """The state that a revert should produce, with the current cache in `view`.
+    """The configuration that a revert should produce (`wanted`), and the current cluster state (`view`).
 
     `wanted` maps each store key to its spec, or to None if the object should not exist.
     """

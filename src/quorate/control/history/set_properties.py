@@ -1,7 +1,7 @@
 """Set properties of several objects atomically, in one transaction (PP-08).
 
-An ordinary command validates each object's properties, on a copy of the cache that includes all earlier changes. The
-problems of all objects are collected, each with the name of its object. If there is any problem, nothing is written.
+The objects are validated in sequence, each against a cluster state that includes the preceding changes. If any object
+has a problem, nothing is written, and the problems of all objects are reported.
 """
 
 from __future__ import annotations

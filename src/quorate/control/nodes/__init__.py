@@ -1,1 +1,1 @@
-"""Commands that let nodes join, and that pause, drain, stop and evict nodes."""
+"""Commands that add, pause, drain, stop and evict nodes."""

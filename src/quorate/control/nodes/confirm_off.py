@@ -1,11 +1,11 @@
-"""Confirm that a node is powered off: manual fencing (design §4 rule 10, decision 0060).
+"""Let an operator confirm that a node is powered off: manual fencing (design §4 rule 10, decision 0060).
 
-The command adds the confirmation to the suspicion in the node's member record. Another node can then declare the
-unreachable node down without further waiting (`core.authority.failure_detection`). If the node is already down because
-its lease expired, an operator can still confirm it for groups that require fencing (`core.fencing.required_proof`).
+The confirmation is written to the node's membership record. The cluster can then declare the node down without waiting
+for its lease to expire. If the node is already down, the confirmation lets the groups that require fencing fail over
+(`core.fencing.required_proof`).
 
-The transaction guards the member record. A live node clears the suspicion, which changes this record. The confirmation
-then either comes too late and is refused, or is removed together with the suspicion.
+A node that is in fact alive rewrites the same record to show that it is up. This write removes the confirmation, or
+makes the confirming transaction fail.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ def _alive_problems(
 
 
 def _is_up_without_heartbeats(view: ClusterView, node: int) -> bool:
-    """Return True if the node has long kept its membership although its heartbeats are lost, so it must be alive."""
+    """Return True if the node's heartbeats are blocked but it keeps renewing its lease, so it must be alive."""
     return node not in possibly_down_nodes(view) and any(sender == node for _, sender in view.blocked_pairs)
 
 

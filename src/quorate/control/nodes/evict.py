@@ -1,7 +1,7 @@
 """Remove a node from the cluster permanently (behaviours 02 §5.3).
 
-The command only writes the request. The node reads it and leaves the cluster. The coordinator then removes the node's
-vote, its etcd member and its records (`core.membership.eviction_steps`).
+The command only writes a request to etcd. The node reads the request and leaves. The coordinator (the leader node) then
+removes the node's vote, etcd member and records (`core.membership.eviction_steps`).
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ def evict_node(
 
 
 def _proof_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
-    """Refuse the eviction while groups wait for the node to be fenced: they would wait forever without its record."""
+    """Refuse to evict a node while groups wait for it to be fenced: an evicted node can no longer be fenced."""
     names = (view.groups[group].record.name for group in groups_needing_fencing(view, node.node))
     return [error("group_waits_for_proof", where="node", group=name, node=node.name) for name in names]
 

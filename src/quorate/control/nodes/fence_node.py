@@ -1,7 +1,6 @@
 """Fence a node on request: power it off with its fence devices.
 
-The cluster does not record this as a successful fencing. The other nodes detect the loss as after any power failure,
-and then verify it in the usual way.
+This does not mark the node as fenced. The other nodes detect and handle its loss like any power failure.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from quorate.runtime.threads import in_thread
 def record_fence_request(
     view: ClusterView, name: str, acting_node: int, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Validate a manual fencing request and write its audit record, which fails on a node without quorum.
+    """Validate a manual fencing request, and build the transaction that writes its audit record (needs quorum).
 
     `acting_node` is the node that will call the fence agents. It cannot fence itself.
     """
@@ -36,7 +35,7 @@ def record_fence_request(
 
 
 async def run_fence_devices(context: Context, node: NodeSpec) -> tuple[Problem, ...]:
-    """Fence a node, trying each fencing level in turn. Return () if one succeeded, else the failure of each."""
+    """Fence a node, trying each fencing level in turn. Return () on success, else one error for each level."""
     problems = list[Problem]()
     for level in fence_levels(context.view, node.node):
         for device in level:

@@ -1,8 +1,8 @@
-"""Let a machine join the cluster as a node (design §8).
+"""Let a machine join the cluster as a node, with a single-use join token (design §8).
 
-`enroll_node` is an ordinary command, except that it also gets the token's record, because tokens are not cached. The
-transaction guards this record, so two machines with the same token cannot both get a number. A machine that repeats its
-request gets the same number again. After the transaction, a `CertificateIssuer` signs the new node's certificates.
+The transaction that assigns the node number also marks the token as used, so two machines cannot join with one token. A
+machine that repeats its request gets the same number again. Afterwards, a `CertificateIssuer` signs the new node's
+certificates.
 """
 
 from __future__ import annotations
@@ -112,7 +112,7 @@ def enroll_node(
 
 
 def token_creator_guards(view: ClusterView, token: TokenRecord, at_s: float) -> tuple[Guard, ...]:
-    """Return guards that fail if a join token's creator loses access. Raises Refused if that has happened."""
+    """Return guards that fail if the credential that created a join token is revoked. Raises Refused if it is."""
     if not token.credential:
         return ()
     found = valid_credentials(view, at_s).get(token.credential)

@@ -1,9 +1,8 @@
 """Validate the addresses of a joining machine, and detect the new networks that it is connected to.
 
-Usually the machine has an address on every network that the nodes use among themselves. But it can also be in other
-subnets, reached through routers (`core.authority.heartbeat_intervals`). Such a machine names its own networks, and can
-only join a cluster without fabric addresses. In such a cluster, etcd uses the ordinary addresses, because they are
-routable.
+Usually the machine has an address on every cluster network. A machine in another subnet, reached through a router, must
+name its own networks. It can join only if etcd uses the nodes' ordinary addresses, because Quorate's internal (fabric)
+addresses are not routable.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from quorate.model.problems import Problem, error, quote_name
 
 
 def with_detected_networks(cluster: ClusterSpec, request: EnrolmentRequest) -> EnrolmentRequest:
-    """Return a join request with the machine's addresses filled in for the cluster networks that it omits."""
+    """Return the join request with the machine's address added for each cluster network that the request omits."""
     found = dict(request.networks)
     for network, prefix in cluster.networks.items():
         for given in request.addresses:

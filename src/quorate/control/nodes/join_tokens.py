@@ -1,7 +1,7 @@
-"""Create, list and revoke join tokens (design §8). `control.nodes.join` lets machines join with them.
+"""Create, list and revoke the tokens with which machines join the cluster (design §8).
 
-A token is stored under the hash of its secret. Its id is a prefix of this hash, and cannot be used to join. Tokens are
-not cached, so these functions read them from the store.
+A token is stored under the hash of its secret. The token's id is a prefix of this hash, and cannot be used to join.
+Tokens are not cached, so these functions read them from etcd.
 """
 
 from __future__ import annotations
@@ -38,9 +38,9 @@ def create_token(
     secret: bytes,
     credential: str = "",
 ) -> Transaction[NewTokenResponse]:
-    """Create a single-use token with which a machine can join. It contains the API addresses of all nodes.
+    """Create a single-use join token, which contains the API addresses of all nodes.
 
-    `credential` identifies its creator's certificate or password. The token is revoked together with that.
+    `credential` identifies the caller's certificate or password. Revoking that credential invalidates the token.
     """
     hours = request.hours
     if not 1 <= hours <= MAX_TOKEN_TTL_HOURS:
@@ -94,9 +94,9 @@ async def find_token_key(context: Context, id_prefix: str) -> str:
 def revoke_token(
     view: ClusterView, stored: KeyValue | None, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Revoke an unused join token.
+    """Revoke an unused join token. Do nothing if the token has expired, or if the node that used it was evicted.
 
-    Raises Refused if a current node or a witness host has used it. No-op if it has expired or its node was evicted.
+    Raises Refused if a current node or a witness host has used the token.
     """
     if stored is None:
         raise Refused([error("token_unknown", where="token")])

@@ -1,6 +1,6 @@
-"""Enroll a machine as a witness host (design §3), and decide for how long it receives the shared keys.
+"""Enroll a machine as a witness host, and decide whether it may receive the cluster's rotated keys (design §3).
 
-One witness host can provide a vote to each of many clusters. A cluster uses the vote only after `quorum set --witness`.
+One witness host can serve many clusters. A cluster uses its vote only after `quorum set --witness`.
 """
 
 from __future__ import annotations
@@ -143,9 +143,9 @@ def is_active_witness(view: ClusterView, key_hash: str) -> bool:
 
 
 def _may_receive_keys(view: ClusterView, witness: EnrolledWitness) -> bool:
-    """Return True if a witness host may receive the current shared keys, which give access to the store.
+    """Return True if a witness host may receive the cluster's current keys, which give access to etcd.
 
-    A machine that is no longer the witness host, or never was, loses its access at the next key rotation.
+    An enrolled host that is not the active witness loses its access at the next key rotation.
     """
     spec = view.quorum_spec
     votes = bool(spec.member) or spec.model in QUORUM_RESOURCE_MODELS

@@ -1,7 +1,6 @@
-"""List long-running operations, and cancel one by its id.
+"""List long-running operations, such as moves and drains, and cancel one by its id.
 
-An operation outlasts the request that started it. Its id is in the response to that request, and is also the id of the
-change in the history.
+The request that starts an operation returns the operation's id. The change history uses the same id.
 """
 
 from __future__ import annotations
@@ -80,8 +79,8 @@ def _operation(
 def cancel_operation(view: ClusterView, operation: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Cancel the operation with this id: a move, a drain, or an eviction whose node still has groups.
 
-    One change can move several groups. They then share the id, and all their moves are canceled. Raises Refused if no
-    such operation is in progress, or if it cannot be canceled.
+    If the operation moves several groups, all these moves are canceled. Raises Refused if no such operation is in
+    progress, or if it cannot be canceled.
     """
     found = [one for one in _in_progress(view) if one.id == operation]
     if not found:

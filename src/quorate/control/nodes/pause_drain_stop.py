@@ -1,7 +1,6 @@
 """Commands that pause, resume, drain, stop, restart and rename nodes (behaviours 02 §7).
 
-To pause, drain or stop a node, the command only writes the node's intent. The coordinator reads this intent and moves
-the groups.
+A pause, drain or stop only records the node's desired state. The cluster then moves the groups asynchronously.
 """
 
 from __future__ import annotations

@@ -1,11 +1,9 @@
-"""Set the weight of a node (NodeWeight, behaviours 02 §8.6), its fault domains, and its other properties.
+"""Set the properties of a node, such as its weight (NodeWeight, behaviours 02 §8.6) and its fault domains.
 
-The weight says whether the node may vote. After it changes, the coordinator adjusts the votes, and checks each step
-again (`core.quorum.votes`). `core.authority.heartbeat_intervals` describes the effect of the site.
+The weight says whether the node may vote. The cluster adjusts the etcd votes asynchronously (`core.quorum.votes`).
 
-A new weight is refused if the remaining votes could not commit a change. Nodes that are already losing their vote do
-not count. The transaction guards every node's record. Otherwise two concurrent commands could each rely on the vote
-that the other removes.
+A new weight is refused if the remaining voters would have no quorum. The transaction fails if any node's record has
+changed. Otherwise two concurrent commands could each rely on the vote that the other removes.
 """
 
 from __future__ import annotations
@@ -94,10 +92,10 @@ def vote_removal_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
 def _with_fault_domain_path(
     view: ClusterView, wanted: NodeSpec, *, site_given: bool, problems: list[Problem]
 ) -> NodeSpec:
-    """Return a node's spec with the full path of fault domains that contain it.
+    """Return a node's spec with its complete fault domain path: site, rack and chassis.
 
-    If only a rack or chassis is given, its parents are added. Adds a problem if one of the fault domains already has
-    another parent, because each has only one (decision 0187).
+    If only a rack or chassis is given, its known parents are added. Adds a problem if the path would give a fault
+    domain a second parent (decision 0187).
     """
     domains = fault_domains(view, without=wanted.node)
     inner = wanted.fault_domain

@@ -1,4 +1,4 @@
-"""The command that ends the quarantine of a node. `core.membership.quarantine` decides when it starts."""
+"""The command that ends a node's quarantine: its exclusion from the cluster after repeated failures."""
 
 from __future__ import annotations
 

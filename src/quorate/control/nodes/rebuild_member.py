@@ -1,9 +1,8 @@
 """Rebuild a node's etcd member from the data of the other members (decision 0077).
 
-The command only writes the request. The coordinator removes the node's vote and its old member (`core.quorum.votes`).
-The node then archives the old member's data directory and rejoins etcd (`node.etcd.member`). The corrupt directory is
-not repaired, but renamed and kept. The new member gets all data from the others, so a majority of the votes must work
-without the old member.
+The command only writes a request. The cluster then removes the old member (`core.quorum.votes`). The node archives the
+old data directory, and rejoins etcd as a new member (`node.etcd.member`). The other members must have quorum without
+the old one.
 """
 
 from __future__ import annotations

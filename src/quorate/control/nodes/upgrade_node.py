@@ -1,6 +1,6 @@
 """Upgrade a node in place to the installed version, while its groups keep running (decision 0194).
 
-The command only writes the request. The node executes it when its turn comes (`core.membership.upgrade_order`).
+The command only writes a request. `core.membership.upgrade_order` decides when each node executes its request.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ def until_node_upgraded(node: int) -> WaitCondition:
 
 
 def upgrade_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for each node whose upgrade failed, or whose etcd member does not run the installed etcd."""
+    """Return a problem for each node whose upgrade failed, or that does not run the installed etcd version."""
     found = []
     for node in sorted(view.authority.up() & view.nodes.keys()):
         if why := software_of(view, node).upgrade_problem:

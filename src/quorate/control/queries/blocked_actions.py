@@ -1,6 +1,6 @@
-"""Find the actions that the cluster is deliberately holding back, for `quorate status`.
+"""Report, for `quorate status`, what blocks a failover or a recovery, and how to unblock it.
 
-Groups wait for fencing, resources do not stop, or failover is suspended. Each problem says what would end the wait.
+Examples: a group waits for fencing, a resource does not stop, or failover is suspended.
 """
 
 from __future__ import annotations
@@ -39,9 +39,9 @@ def suspended_failover_problems(context: ReadContext) -> list[Problem]:
 
 
 def pending_fencing_problems(view: ClusterView) -> list[Problem]:
-    """Return an error for each group whose failover waits for confirmation that its failed owner is off.
+    """Return an error for each group that cannot fail over until its failed owner is fenced.
 
-    Also warn about each group for which only an operator could confirm that, for lack of a watchdog or fence device.
+    Also warn about each group that would need manual fencing, because a node lacks a watchdog or fence device.
     """
     found: list[Problem] = []
     for group, known in sorted(view.groups.items(), key=lambda entry: entry[1].record.name):

@@ -1,7 +1,7 @@
 """Cluster-wide metrics: quorum, nodes, groups, resources, and the availability of each group.
 
-Only the coordinator exports them, so that nothing is counted twice. A node that cannot reach a coordinator exports them
-itself, so that the outage is visible if the cluster has lost its quorum.
+Normally only the coordinator (the leader node) exports these metrics, so that nothing is counted twice. A node that
+cannot reach a coordinator also exports them, so that a loss of quorum is visible.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ def should_export_cluster_metrics(context: Context) -> bool:
 def cluster_metrics(context: ReadContext, reachable: frozenset[int], *, has_lease: bool) -> Iterator[Metric]:
     """Yield all cluster-wide metrics.
 
-    `reachable` contains this node and all nodes whose heartbeats arrive here. Without a valid lease, no group runs on
-    this node, and it does not know which groups run elsewhere. So all groups then count as unavailable.
+    `reachable` contains this node and the nodes whose heartbeats it receives. If `has_lease` is False, all groups count
+    as unavailable: none runs on this node, and the state of other nodes is unknown.
     """
     view = context.view
     if view.cluster is None:
@@ -158,9 +158,9 @@ def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
 
 
 def _states(context: ReadContext, only_nodes: frozenset[int] | None) -> Iterator[Metric]:
-    """Yield state metrics of nodes, groups and resources.
+    """Yield the state metrics of nodes, groups and resources.
 
-    `only_nodes` limits them to nodes whose state is not stale.
+    Unless `only_nodes` is None, only these nodes and their groups and resources are included.
     """
     view, wall_s = context.view, context.wall_time_s()
     names = {node: node_name(view, node) for node in view.nodes if only_nodes is None or node in only_nodes}

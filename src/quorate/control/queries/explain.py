@@ -1,7 +1,6 @@
-"""Explain why a group, node or resource is in its state, and what would help.
+"""Explain why a group, node or resource is in its current state, and suggest remedies.
 
-`core.explain` finds the reasons, and this module turns them into API responses. Each response has a one-sentence
-headline, which its other fields do not repeat.
+`core.explain` finds the reasons. This module converts them to API responses, each with a one-sentence headline.
 """
 
 from __future__ import annotations
@@ -47,7 +46,7 @@ MAX_NAMES_IN_HEADLINE: Final = 4
 
 
 def decision_time_now(context: ReadContext) -> DecisionTime:
-    """Return the current time inputs for placement decisions, without node uptimes (only the coordinator has them)."""
+    """Return the current time data for placement decisions, such as the local hour. Node uptimes are left out."""
     return decision_time_at(context.view, context.wall_time_s(), {})
 
 

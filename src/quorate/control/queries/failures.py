@@ -1,8 +1,7 @@
-"""Count resource failures across nodes, and find the flags and problems of resources and groups (FR-21).
+"""Count resource failures across nodes, and find the problems of resources and groups (FR-21).
 
-The counts come from the last status report of every node that ran the group. When they are cleared, all earlier
-failures are ignored, on whichever node they happened (behaviours 03 §7.3). `core.group_run` decides when a failure is
-counted.
+The counts come from the last status report of every node that ran the group. Clearing the counts discards the earlier
+failures on all nodes (behaviours 03 §7.3). `core.group_run` decides what counts as a failure.
 """
 
 from __future__ import annotations
@@ -72,7 +71,7 @@ def sum_of_failures(counts: Iterable[FailureCounts]) -> FailureCounts:
 
 
 def resource_flags(view: ClusterView, resource: ResourceSpec) -> dict[str, str]:
-    """Return the flags of a resource, each with its explanation. An explanation can be empty."""
+    """Return the notable conditions (flags) of a resource, each with an explanation that can be empty."""
     return {flag: detail for flag, detail in _flags(view, resource)}  # noqa: C416 - dict() would not be one of str
 
 
@@ -130,7 +129,7 @@ def resource_failure_warnings(view: ClusterView, wall_s: float, outages: Sequenc
 
 
 def _pending_change_warnings(view: ClusterView, resource: ResourceSpec, status: ResourceStatus) -> list[Problem]:
-    """Warn if a resource still runs with old settings: a mistake in the new ones would surface in a failover."""
+    """Warn if a resource still runs with old settings, because the new ones stay untested until its next start."""
     name, properties = view.resource_name(resource), ", ".join(status.flags.waiting_properties)
     if not properties:
         return []

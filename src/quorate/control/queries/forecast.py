@@ -1,4 +1,4 @@
-"""Predict the effects of a change or a failure, with the coordinator's own code (`core.forecast.simulate`).
+"""Answer what-if queries: predict the effects of a change or a failure (`core.forecast.simulate`).
 
 A forecast can take seconds, so only a worker process calls these functions.
 """
@@ -250,7 +250,7 @@ def _estimate_downtimes(
 ) -> dict[int, int]:
     """Estimate the downtime in ms (0 if unknown) of each group that stops once and starts again.
 
-    The result is keyed by the index in `steps` of the group's move, or else of its start.
+    Each key is an index into `steps`: the group's move step, or its start step if the group does not move.
     """
     steps_of: dict[str, list[int]] = {}
     for number, step in enumerate(steps):

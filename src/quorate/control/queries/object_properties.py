@@ -1,7 +1,7 @@
-"""Show the properties of an object: each value, the effective value, and the source of the effective value.
+"""Show the properties of an object, each with its configured value, effective value and source.
 
-A record does not say whether a value was set explicitly. So a value that equals the default counts as the default, and
-one that equals the resource type's value counts as coming from the type.
+Records do not say whether a value was set explicitly. So the source is inferred by comparing the value with the
+built-in default and with the resource type's default.
 """
 
 from __future__ import annotations
@@ -21,8 +21,7 @@ def object_properties(
     """Return all properties of a cluster object, each with its value, effective value and source.
 
     `inherited` holds the effective values that come from elsewhere, such as the resource type. `computed` holds
-    read-only values, and display forms that replace those in `record`. Without a record, all properties have their
-    defaults.
+    read-only values, and values that are shown instead of those in `record`. If `record` is None, defaults are used.
     """
     defined = PROPERTY_SCHEMAS[kind]
     made = []

@@ -1,7 +1,7 @@
-"""Show nodes, groups and resources with their states and reasons (design §7).
+"""Show nodes, groups and resources with their states (design §7).
 
-`schema` defines the responses. All of them are built from the cache, so a value may be stale a moment after it was
-read. Each response therefore contains the position and age of the cache (behaviours 06 A-10).
+The responses are built from this node's cache of etcd, so they can be stale. Each response therefore contains the
+cache's revision and age (behaviours 06 A-10).
 """
 
 from __future__ import annotations

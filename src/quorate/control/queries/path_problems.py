@@ -1,7 +1,7 @@
 """Find problems on the network paths between nodes: blocked heartbeats, MTU problems, cloned machines.
 
-Each node records in the store what it knows about its paths. So a node that appears in these problems is running and
-can reach the store. The fault is in the network between the nodes, or in firewall rules.
+Each node reports the state of its paths in etcd. So the nodes that these problems name are running and can reach etcd.
+The fault is in the network between them, or in firewall rules.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""Show which node receives heartbeats from which other node over which network, with latency and loss.
+"""Show the heartbeat connectivity between all nodes on each network, with latency and packet loss.
 
-For a lost path, the last heartbeats are shown too. Each node measures only the heartbeats that it receives. The API
-queries the other nodes for their measurements, and passes the responses to this module. If a node does not respond, its
-paths are shown as recorded in the store, without measurements.
+Each node measures the heartbeats that it receives. The API collects these measurements, and passes them to this module.
+If a node does not respond, its paths are shown as last recorded in etcd, without measurements.
 """
 
 from __future__ import annotations

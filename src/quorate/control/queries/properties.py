@@ -1,4 +1,4 @@
-"""Show the properties of objects, with their effective values and the sources of these (behaviours 05).
+"""Show the properties of objects, each with its effective value and that value's source (behaviours 05).
 
 This module covers the cluster, nodes, groups, group sets, networks and network interfaces.
 `control.queries.resource_properties` covers resources and resource types.
@@ -59,8 +59,8 @@ def _full_name(view: ClusterView, kind: str, name: str) -> str:
 def list_properties(context: Context, kind: str, name: str, bulk: Mapping[str, list[ObjectProperties]]) -> PropertyList:
     """Return the properties of one object, of all objects of one kind, or of all objects.
 
-    If there is no object of this kind, return the defaults for a new one. Raises Refused for an unknown name. `bulk`
-    holds the precomputed properties of groups, resources and resource types.
+    If no object of the given kind exists, return the default properties of that kind. Raises Refused for an unknown
+    name. `bulk` holds the precomputed properties of groups, resources and resource types.
     """
     kinds = (kind,) if kind else PROPERTY_SCHEMAS
     view, name = context.view, _full_name(context.view, kind, name)
@@ -98,7 +98,7 @@ def _cluster(context: Context) -> list[ObjectProperties]:
 
 
 def _heartbeats(view: ClusterView, spec: ClusterSpec) -> EffectiveValues:
-    """Return the inherited value of each heartbeat setting that is 0: the same-subnet one, or else the profile's."""
+    """Return the effective value of each unset heartbeat setting: the same-subnet value if set, else the default."""
     made: EffectiveValues = {}
     heartbeat_intervals = {interval.distance: interval for interval in view_heartbeat_intervals(view, spec)}
     for distance, interval in heartbeat_intervals.items():

@@ -1,4 +1,4 @@
-"""Show the state of the quorum (`quorum show`), and what further losses would do (behaviours 02 §8).
+"""Show the state of the quorum (`quorum show`), and the effect of losing more voters (behaviours 02 §8).
 
 `control.cluster.quorum` changes the quorum model.
 """

@@ -1,8 +1,7 @@
 """Preflight check: show whether the nodes could run a resource that does not exist yet (decision 0184).
 
-Each resource type knows what its resources need, and checks that on each node. The API queries the nodes, and passes
-their responses to this module. The module itself checks for address conflicts, because only the cluster knows the
-addresses of offline resources.
+The resource type runs its checks on each node, and this module merges the results. This module also checks for address
+conflicts, because a probe on a node cannot see the addresses of offline resources.
 """
 
 from __future__ import annotations
@@ -148,7 +147,7 @@ def _merge_check_results(results: Mapping[str, NodeCheck], responders: _Responde
 
 
 def _negated(sentence: str, not_on: str, fails_on: str) -> str:
-    """Negate a check's description, and append `not_on`. If no verb can be negated, say that it fails on `fails_on`."""
+    """Reword a check's description as a failure: "there is no X on <not_on>", or "... fails on <fails_on>"."""
     for verb, negated in NEGATED_VERB_PHRASES.items():
         if verb in f" {sentence} ":
             return f"{f' {sentence} '.replace(verb, negated, 1).strip()} on {not_on}"

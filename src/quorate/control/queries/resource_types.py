@@ -32,9 +32,9 @@ def unusable_type_warnings(view: ClusterView, name: str) -> list[Problem]:
 
 
 def list_types(view: ClusterView, types: TypeCatalogue, text: str) -> TypeList:
-    """Return the installed types whose names contain this text.
+    """Return the installed resource types whose names contain `text`.
 
-    Without a text, systemd units and OCF agents are listed only as two name patterns.
+    If `text` is empty, systemd units and OCF agents are not listed individually, but as one name pattern each.
     """
     names = types.search(text) if text else types.names()
     registered = {

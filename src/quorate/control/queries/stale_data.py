@@ -1,4 +1,4 @@
-"""Report that the store has been unreachable from this node for some time, so that all its data may be stale."""
+"""Report that this node cannot reach etcd, so that its cached cluster state may be stale."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ STORE_OUTAGE_CODES: Final = frozenset(
 
 
 def stale_data_problem(context: ReadContext) -> Problem | None:
-    """Return the etcd outage error if this node's cache is stale because of one, else None."""
+    """Return an error if this node's cache is stale because etcd is unreachable, else None."""
     if context.cache_age_s() < CACHE_STALE_AFTER_S or context.view.cluster is None:
         return None  # a node without data refuses queries, and the refusal includes this problem
     return next((problem for problem in context.store_problems() if problem.code in STORE_OUTAGE_CODES), None)
@@ -43,9 +43,9 @@ def store_outage_remedy(
 ) -> str:
     """Return advice for the administrator on how to restore this node's access to etcd.
 
-    It depends on the voters whose heartbeats this node receives. `nodes` and `voters` are as last cached; `voters`
-    defaults to the nodes that have a vote. `missing_addresses` holds this node's configured addresses if none is on an
-    active interface. `member_is_running` is False if the local etcd member is not running.
+    The advice depends on which voters send heartbeats to this node. An empty `voters` means all `nodes` that have a
+    vote. `missing_addresses` lists this node's configured addresses, but only if none of them is on an active
+    interface. `member_is_running` refers to the local etcd member.
     """
     named = {spec.node: spec.name for spec in nodes}
     voters = voters or frozenset(spec.node for spec in nodes if spec.votes)

@@ -248,7 +248,7 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
 
 
 def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[Problem]:
-    """Explain why a node is not up. An incompatible release is omitted, because it is reported separately."""
+    """Return a problem that says why a node is not up, unless the cause is reported elsewhere in the status."""
     if blocked := admission_blocked_problem(view, node):
         return [blocked]
     if is_admission_refused(view, node, wall_s) or node in view.ending_nodes:

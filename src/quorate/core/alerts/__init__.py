@@ -1,1 +1,1 @@
-"""Decide which alerts to send, with and without the cluster database."""
+"""Decide which alerts to send, both while etcd is available and during an etcd outage."""

@@ -1,7 +1,7 @@
 """Decide which problems and incidents become alerts, and which notifications are due.
 
-The coordinator records an alert before it notifies anyone, and records each delivery afterwards. Delivery is at least
-once: if the coordinator fails in between, its successor resends the alert with the same id.
+The coordinator (the leader node) records an alert in etcd, sends it, and then records the delivery. Delivery is at
+least once: if the coordinator fails before the last step, its successor resends the alert with the same id.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ AlertKey = tuple[str, str]
 
 
 class AlertTracker(MutableState):
-    """Tracks how long each problem has lasted, and how long the problem of each open alert has been absent."""
+    """Decides when a problem has lasted long enough to raise an alert, or been gone long enough to resolve it."""
 
     _since: dict[AlertKey, float] = {}
     _gone: dict[str, float] = {}
@@ -93,9 +93,9 @@ class AlertTracker(MutableState):
 
 
 def _node_losses(view: ClusterView, incidents: Iterable[Alert]) -> dict[AlertKey, Alert]:
-    """Return the alerts about node-loss incidents, keyed by the node-down condition of each lost node.
+    """Return the alerts about node-loss incidents, keyed by the (kind, subject) of each lost node's own alert.
 
-    An incident with error severity, or one caused by a drill, is left out and keeps its own notification.
+    Incidents with error severity and incidents caused by a drill are left out, because they are notified separately.
     """
     found = dict[AlertKey, Alert]()
     for alert in incidents:
@@ -168,9 +168,9 @@ def is_subscribed(receiver: AlertReceiver, alert: Alert) -> bool:
 
 
 def passes_filters(receiver: AlertReceiver, kind: str, severity: AlertSeverity) -> bool:
-    """Return True if the receiver accepts this kind and severity.
+    """Return True if the alert receiver accepts alerts of this kind and severity.
 
-    A heartbeat monitor gets no alerts, because it would count them as heartbeats.
+    A dead man's switch receiver accepts none, because it would take an alert for a sign of life.
     """
     is_severe = severity == "error" or receiver.severity == "warning"
     kinds = {ALERT_KINDS.get(one, one) for one in receiver.kinds}

@@ -1,4 +1,4 @@
-"""Decide when a node sends an alert directly, because the cluster cannot record one (decision 0275)."""
+"""Decide when a node sends an alert on its own, because the cluster cannot record alerts in etcd (decision 0275)."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class LocalAlertState(Value, frozen=True, kw_only=True):
         return bool(self.alerts) and not self.alerts[-1].ended_s
 
     def on_problem(self, now_s: float, new_alert: Callable[[float], Alert], *, may_send: bool) -> LocalAlertState:
-        """Return the next alert state during an outage. `new_alert` builds an alert from its duration in seconds."""
+        """Return the next alert state during an outage. `new_alert` is called with the outage's length in seconds."""
         since_s = now_s if self.trouble_since_s is None else min(self.trouble_since_s, now_s)
         begins = may_send and not self.is_open and now_s - since_s >= LOCAL_ALERT_DELAY_S
         return LocalAlertState(
@@ -97,7 +97,7 @@ def _awaits_end(delivery: AlertDeliveryState) -> bool:
 
 
 def is_alert_sender(node: int, heard: Iterable[Heard], stalled_daemons: Collection[int]) -> bool:
-    """Return True if this node should send the alert: too few reachable nodes with lower numbers can send it."""
+    """Return True if this node is among the lowest-numbered reachable nodes that are able to send alerts."""
     lower = {one.peer.node for one in heard if one.peer.node < node and not one.silent}
     return len(lower.difference(stalled_daemons)) < MAX_SENDING_NODES
 

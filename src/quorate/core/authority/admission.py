@@ -1,9 +1,8 @@
 """Admit joining nodes to the cluster (design §4 rule 11).
 
-The coordinator asks a candidate to acknowledge its heartbeats. Once it responds, the candidate is *counted*: the
-coordinator needs its acknowledgements to keep authority without etcd (rule 4). The admission is written only after the
-sentinel has confirmed this, and the candidate stays counted until the outcome is known. Otherwise an admitted node
-could become coordinator while the old one still renews leases on the other nodes' acknowledgements.
+During an etcd outage, the coordinator (the leader node) keeps its role only while all members acknowledge its
+heartbeats (rule 4). So it requires a joining node's acknowledgements before it writes the admission, and until the
+outcome of that write is known. Otherwise the new member could become coordinator while the old one still renews leases.
 
 Tokens, names and versions are validated where the join request is written.
 """
@@ -38,11 +37,11 @@ class AdmissionController:
         self.candidates: dict[Peer, JoinCandidate] = {}
 
     def peers(self) -> tuple[Peer, ...]:
-        """Return the candidates that get our heartbeats and are asked to acknowledge them."""
+        """Return the joining nodes that this node sends heartbeats to and requests acknowledgements from."""
         return tuple(self.candidates)
 
     def counted(self) -> tuple[Peer, ...]:
-        """Return the candidates whose acknowledgements the coordinator needs, because they may soon be up (rule 4)."""
+        """Return the joining nodes whose heartbeat acks the coordinator needs, as they may soon be up (rule 4)."""
         return tuple(c.peer for c in self.candidates.values() if c.counting or c.unsettled is not None)
 
     def unsettled(self) -> tuple[Unsettled, ...]:
@@ -54,7 +53,7 @@ class AdmissionController:
         self.candidates.setdefault(unsettled.peer, JoinCandidate(unsettled.peer, unsettled=unsettled))
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Record the serial number of the first order to the sentinel that requires new candidates' acks."""
+        """Note that the sentinel (lease supervisor) will require new candidates' acks from order `serial` on."""
         for candidate in self.candidates.values():
             if candidate.counting and candidate.order_serial == 0:
                 candidate.order_serial = serial
@@ -85,8 +84,7 @@ class AdmissionController:
     def _may_be_admitted(self, node: int) -> bool:
         """Return True if an admission transaction for `node` may still commit.
 
-        The admission then continues even if the node has since been barred, because it may yet become a member (rule
-        8).
+        Such an admission must be tracked to its end, even if the node is no longer allowed to join (rule 8).
         """
         return any(peer.node == node and c.unsettled is not None for peer, c in self.candidates.items())
 
@@ -144,7 +142,7 @@ class AdmissionController:
 
     @staticmethod
     def _withdraw(candidate: JoinCandidate, known: Versioned[JoinRequest], context: StepContext) -> None:
-        """Delete the join request that guards an in-doubt admission transaction, so that it cannot commit late."""
+        """Cancel an in-doubt admission transaction, by deleting the join request that it is conditional on."""
         node = candidate.peer.node
         if purposes.AdmitNode(node) not in context.busy and context.commit(
             purposes.WithdrawAdmission(node),

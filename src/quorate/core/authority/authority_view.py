@@ -1,8 +1,7 @@
-"""Cache the coordinator record, member records, join requests and etcd voters (design §4 rule 9).
+"""Cache the etcd records about membership: coordinator, members, join requests and voters (design §4 rule 9).
 
-The cache accepts a change only if its revision is newer than the cached one for that key, so a late response cannot
-restore an older state. A read or a transaction can update single keys before the watch does. The cache is complete up
-to `position`, which only the watch or a full read advances.
+The cache accepts a value only if its revision is newer than the cached one, so a late response cannot restore an older
+state. Responses can update single keys ahead of the etcd watch. All keys are current up to `position`.
 """
 
 from __future__ import annotations
@@ -116,14 +115,14 @@ class AuthorityView:
 
     @property
     def epoch(self) -> int:
-        """The newest coordinator epoch in the cache; 0 if there is no coordinator record."""
+        """The current epoch (the coordinator's term number); 0 if no coordinator is recorded."""
         return self.coordinator.record.epoch if self.coordinator else 0
 
     def changed_since(self, key: str, revision: int) -> bool:
         """Return True if the key was changed or deleted after `revision`.
 
-        A transaction that is guarded by `revision` can then no longer commit. A full read does not show earlier
-        deletions, so a missing key counts as deleted if the view is complete beyond `revision`.
+        A transaction that requires the key to be at `revision` can then no longer commit. A key that the cache has
+        never seen counts as deleted if the cache is current beyond `revision`.
         """
         assert _is_authority_key(key), key
         known = self._revisions.get(key)
@@ -139,9 +138,9 @@ class AuthorityView:
         return () if revision is None else (KeyUnchanged(f"{keys.SPEC_NODE}{node}", revision),)
 
     def recorded_proof(self, node: int, proof: StopProof) -> StopProof:
-        """Return the evidence that `node` has stopped, in the form to write to its member record.
+        """Return the evidence to record that `node` has stopped. This is usually `proof` itself.
 
-        During a clean shutdown, `ended` becomes `released`, so that the exit is not recorded as a failure.
+        If the node is shutting down cleanly, `ended` (a failure) is replaced by `released` (a clean exit).
         """
         return "released" if proof == "ended" and node in self.stopping else proof
 
@@ -159,20 +158,20 @@ class AuthorityView:
     def blocks_majority(self, up: Iterable[int]) -> bool:
         """Return True if every majority of the voters contains a node of `up` (rule 4).
 
-        Without this, the remaining voters could commit a new coordinator that no node of `up` knows about.
+        Otherwise the other voters could elect a new coordinator without the knowledge of any node in `up`.
 
-        A pending voter may or may not have a vote. If it is not in `up`, both cases are tested, because its vote makes
-        a majority without `up` easier to reach. If it is in `up`, its vote can only make that harder.
+        If the vote of a node outside `up` is being added or removed, the condition must hold both with and without that
+        vote.
         """
         here = set(up)
         worst = self.voters | (self.pending_voters - here)
         return all(len(voters - here) < len(voters) // 2 + 1 for voters in (self.voters, worst))
 
     def is_needed_for_quorum(self, up: Iterable[int]) -> bool:
-        """Return True if the store can commit no write without the vote of a node in `up` (rule 4).
+        """Return True if etcd can commit no write without the vote of a node in `up` (rule 4).
 
-        With two voters and a light witness, the result is False if one voter is recorded as down. That voter may be
-        alive, win the witness record and remove the other node's vote, and the other nodes would not learn of it.
+        With a light witness (a file or object-store tie-breaker), all voters must be in `up`. Any other voter could win
+        the tie-break and continue alone, unnoticed by the nodes in `up`.
         """
         here = set(up)
         if self.has_light_witness and (self.voters | self.pending_voters) - here:

@@ -1,10 +1,10 @@
-"""Form the cluster: a starting node that finds no live coordinator takes the role (design §4 rule 13).
+"""Form the cluster: a starting node becomes coordinator (leader) if it finds no live one (design §4 rule 13).
 
-The node suspects the recorded coordinator and waits for its lease to expire, as a member would. But the coordinator may
-keep its authority without the acknowledgements of a non-member. So `_forming_condition` adds conditions, and the
-transaction is guarded by every member record that the decision depends on.
+The node marks the previous coordinator as suspected in etcd, and waits for that coordinator's lease to expire. Waiting
+alone is not safe, because heartbeat acks from other members could extend that lease. `_forming_condition` rules this
+out, and the final transaction fails if any member record has changed.
 
-Meanwhile the node also requests admission. It stops trying when a coordinator's heartbeat arrives.
+Meanwhile the node also asks to join. It abandons the formation when a coordinator's heartbeat arrives.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class ClusterFormation:
         self.withholds_acks, self.order_serial = False, 0
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Record the serial number of the first order that tells the sentinel to stop acknowledging peers."""
+        """Note that the sentinel (lease supervisor) will acknowledge no heartbeats from order `serial` on."""
         if self.withholds_acks and self.order_serial == 0:
             self.order_serial = serial
             context.schedule(context.now)
@@ -121,9 +121,9 @@ class ClusterFormation:
         self._suspect_and_wait(context, old, boot_id)
 
     def _superseded_node_runs(self, context: StepContext) -> bool:
-        """Return True while a node that a forced quorum declared powered off may still run resources.
+        """Return True while a node that was left out of a forced quorum may still run resources.
 
-        Such a node stops its resources when it receives this node's heartbeats, which takes a while.
+        That node begins to stop its resources when it receives this node's heartbeats.
         """
         heard = context.report.heard
         self._replaced |= {one.peer for one in peers_on_older_timeline(context.view.epoch, heard) if one.up}
@@ -132,10 +132,10 @@ class ClusterFormation:
         return bool(self.replaced_nodes)
 
     def _settle(self, context: StepContext) -> None:
-        """Cancel an in-doubt cluster formation transaction by rewriting the record that guards it (rule 8).
+        """Cancel an in-doubt formation transaction, by rewriting the member record that it depends on (rule 8).
 
-        Only the revision changes. Removing the suspicion would suggest that the suspected node is alive and has cleared
-        it, and every starting node would back off.
+        The record's content stays the same. If its suspicion mark were removed, other starting nodes would conclude
+        that the previous coordinator is alive, and back off.
         """
         unsettled = self.unsettled
         if unsettled is None or purposes.FormCluster() in context.busy:
@@ -152,10 +152,10 @@ class ClusterFormation:
 
     @staticmethod
     def _forming_condition(context: StepContext, old: Versioned[MemberRecord] | None) -> str:
-        """Return the condition that lets this node form the cluster; an empty string if none is met (rule 13).
+        """Return the name of the condition that lets this node form the cluster; "" if none is met (rule 13).
 
-        Each condition ensures that the previous coordinator cannot keep its authority through acknowledgements alone.
-        Otherwise the wait would prove nothing, and there could be two coordinators.
+        Each condition ensures that heartbeat acks cannot extend the previous coordinator's lease. Otherwise there could
+        be two coordinators.
         """
         up = context.view.up()
         # The previous coordinator needs this node's acknowledgement, and does not get it.
@@ -274,10 +274,10 @@ class ClusterFormation:
         outcome: Outcome,
         now: float,
     ) -> None:
-        """Process the outcome of the suspicion, the forming transaction, or the write that cancels it.
+        """Process the outcome of an etcd write that belongs to cluster formation.
 
-        The wait begins only when the store confirms the suspicion. Until then, the suspected coordinator could still
-        renew its lease by reading its record (rule 5).
+        The wait for the previous coordinator's lease to expire begins only when etcd confirms that the coordinator is
+        marked as suspected. Until then, the coordinator could still renew its lease (rule 5).
         """
         match outcome:
             case ResponseOutcome(result=CommitResult() as result) if isinstance(purpose, purposes.SuspectBeforeForming):

@@ -1,8 +1,7 @@
-"""Build the order: the complete desired state that the daemon sends to its sentinel.
+"""Build the order: the desired state that the daemon sends to its sentinel, the process that enforces the lease.
 
-The order says which nodes the sentinel acknowledges and monitors, and whose acknowledgements it needs (design §4 rules
-2, 4, 5, 8 and 11). It also says when all resources of the node must stop (rule 3). The same view, report and tasks
-always give the same order.
+The order says which nodes the sentinel monitors, whose heartbeats it acknowledges, and whose acknowledgements it needs
+(design §4 rules 2, 4, 5, 8 and 11). The order also says whether all resources of this node must stop (rule 3).
 """
 
 from __future__ import annotations
@@ -89,7 +88,7 @@ def _low_rate_peers(context: StepContext, others: tuple[Peer, ...]) -> tuple[Pee
 def _must_stop_all(context: StepContext) -> bool:
     """Return True if all resources on this node must stop, because its groups may start elsewhere (rule 3).
 
-    That is so if this node was ordered to leave, declared down, replaced by another incarnation, or evicted.
+    That is so if this node was expelled, declared down or evicted, or if its member record is from another join.
     """
     me = context.view.members.get(context.node)
     if not context.view.is_listed(context.node):

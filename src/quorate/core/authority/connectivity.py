@@ -1,7 +1,7 @@
 """Resolve a partial partition, in which only some pairs of nodes lose heartbeats (design §4).
 
-If all nodes still reach etcd, suspicions would be written and cleared forever. The decision is a pure function of the
-connectivity matrix.
+If all nodes still reach etcd, they would endlessly suspect each other and refute the suspicions. To end this, the
+coordinator (the leader node) resigns or expels nodes, depending on the connectivity matrix.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ def symmetric_adjacency(rows: Mapping[int, frozenset[int]]) -> dict[int, frozens
 def maximum_clique(nodes: frozenset[int], pairs: Mapping[int, frozenset[int]], coordinator: int) -> frozenset[int]:
     """Return the largest fully connected set of nodes (a maximum clique).
 
-    Ties go to the set with the coordinator, then to the set with the lowest ids. Partitions that share no node are
-    searched separately: one search through 14 of them took 3 s, and each further one would double the time.
+    Ties go to the set with the coordinator, then to the set with the lowest ids. The search takes exponential time, so
+    independent clusters of broken links are searched separately.
     """
     kept: frozenset[int] = frozenset()
     waiting = set(nodes)
@@ -76,13 +76,13 @@ def _largest_in_part(nodes: set[int], pairs: Mapping[int, frozenset[int]], coord
 def choose_remedy(
     coordinator: int, up: frozenset[int], rows: Mapping[int, frozenset[int]], written: Mapping[int, frozenset[int]]
 ) -> PartitionRemedy | None:
-    """Choose the coordinator's remedy for a partial partition; None if none is needed or would help.
+    """Decide whether a partial partition makes the coordinator resign or expel nodes; None for neither.
 
-    `rows[n]` are the nodes with which n exchanges heartbeats, according to n's heartbeats; nodes that the coordinator
-    cannot reach have no entry. `written[n]` are the nodes from which n receives heartbeats, according to etcd.
+    `rows[n]` are the heartbeat peers of node n, as reported in n's heartbeats. Unreachable nodes have no entry.
+    `written[n]` are the nodes whose heartbeats n receives, as reported in etcd.
 
-    A node that reaches etcd but exchanges no heartbeats with the coordinator's side has a blocked heartbeat port,
-    because a partition would cut it off from etcd too. It renews its lease through etcd, and is not expelled.
+    A node that reaches etcd but has no heartbeat path to the coordinator's side is not expelled. Only its heartbeat
+    port is blocked, and it renews its lease through etcd.
     """
     pairs = symmetric_adjacency({**rows, **_written_pairs(up - rows.keys(), written)})
     up = frozenset(node for node in up if node == coordinator or pairs.get(node, frozenset()) & up)
@@ -112,7 +112,7 @@ def _connected_component(coordinator: int, pairs: Mapping[int, frozenset[int]]) 
 
 
 def _written_pairs(not_heard: frozenset[int], written: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]]:
-    """Return the two-way links among unreachable nodes. A node without a report counts as receiving from all."""
+    """Return the two-way heartbeat links among the nodes `not_heard`. Missing reports count as full connectivity."""
     hears = {node: written.get(node, not_heard) & not_heard - {node} for node in not_heard}
     return {node: frozenset(other for other in row if node in hears[other]) for node, row in hears.items()}
 
@@ -120,10 +120,10 @@ def _written_pairs(not_heard: frozenset[int], written: Mapping[int, frozenset[in
 def _remedy_if_most_unreachable(
     coordinator: int, up: frozenset[int], heard: int, written: Mapping[int, frozenset[int]]
 ) -> ResignRemedy | None:
-    """Decide whether the coordinator resigns if fewer than half of the other nodes exchange heartbeats with it.
+    """Decide whether the coordinator resigns, given that it can reach fewer than half of the other nodes.
 
-    All these nodes reach the store. The coordinator cannot tell a partition from a blocked port, so it orders no node
-    to leave. It resigns only if the store shows a node that exchanges heartbeats with at least half of the others.
+    It resigns only in favor of a node that, according to etcd, exchanges heartbeats with at least half of the others.
+    No node is expelled, because the cause may be a blocked port instead of a partition.
     """
     best, maximum = 0, heard
     for node in sorted(up - {coordinator}):

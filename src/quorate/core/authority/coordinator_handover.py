@@ -1,7 +1,6 @@
-"""Hand the coordinator role to another node, after a partial partition or after the role was released.
+"""Move the coordinator (leader) role to another node, after a partial partition or a resignation.
 
-This module neither suspects nodes nor declares them down. `resolve_partitions` returns the nodes that must be ordered
-to leave the cluster.
+This module declares no node down. `resolve_partitions` only returns the nodes that the caller must expel.
 """
 
 from __future__ import annotations
@@ -38,8 +37,8 @@ class CoordinatorHandover:
     def resolve_partitions(self, context: StepContext, cut_off: frozenset[Peer]) -> tuple[int, ...]:
         """Resolve a partial network partition, and return the nodes that must be expelled (design §4).
 
-        The coordinator may instead resign in favor of a better connected node. `cut_off` are the peers that cleared a
-        suspicion through etcd and then sent no heartbeats for a long time.
+        The coordinator may instead resign in favor of a better connected node. `cut_off` are the peers that proved
+        through etcd that they are alive, but have long sent no heartbeats.
         """
         heard, node = context.report.heard, context.node
         up = frozenset(context.view.up())
@@ -64,9 +63,9 @@ class CoordinatorHandover:
                 return ()
 
     def _is_healing(self, context: StepContext, up: frozenset[int]) -> bool:
-        """Return True if a path between two nodes has begun to work within the last suspicion time.
+        """Return True if a heartbeat path between two nodes has recovered within the last suspicion timeout.
 
-        After a repair, heartbeats return path by path. The paths that do not work yet would look like a partition.
+        After a repair, paths recover one by one. The remaining broken ones must not be taken for a partition.
         """
         heard = (h for h in context.report.heard if h.peer.node in up and not h.silent)
         previous, self._paths = self._paths, {h.peer.node: len(h.mutual) for h in heard}
@@ -88,10 +87,10 @@ class CoordinatorHandover:
         return choose_remedy(node, up, rows, written)
 
     def take_over(self, context: StepContext, known: Versioned[CoordinatorRecord], why: str) -> None:
-        """Take over the coordinator role with the next epoch (rule 12).
+        """Make this node the coordinator, with the next epoch (term number; rule 12).
 
-        No lease has to expire first, because the previous coordinator has released the role or is down. Better
-        connected nodes try first, then nodes with lower numbers.
+        No lease has to expire first, because the previous coordinator has resigned or is down. Better connected nodes
+        try first, then nodes with lower numbers.
         """
         epoch, node = known.record.epoch, context.node
         if known.record.node == node and self.resigned_epoch == epoch:
@@ -112,9 +111,9 @@ class CoordinatorHandover:
     def _hand_over(
         context: StepContext, known: Versioned[CoordinatorRecord], successor: Versioned[MemberRecord]
     ) -> None:
-        """Write the successor into the coordinator record.
+        """Record `successor` as the new coordinator in etcd.
 
-        The successor may not hear this node, so it might never learn from a heartbeat that the role is free.
+        A heartbeat would not be enough to announce the resignation, because it may not reach the successor.
         """
         node = successor.record.node
         guards = (

@@ -1,12 +1,11 @@
 """Suspect unreachable nodes, and declare them down once nothing can run on them (design §4).
 
-The sequence is: stop acknowledging the peer, record the suspicion, wait for the peer's lease to expire, declare it down
-(rules 5 to 8 and 10). The first two steps close both ways to renew a lease, so the wait is bounded.
+A node renews its lease through heartbeat acknowledgements or through etcd, so both ways are closed first. The steps
+are: stop acknowledging the peer, mark it as suspected in etcd, wait for its lease to expire, and declare it down (rules
+5 to 8 and 10).
 
-There is one `Suspicion` for each suspected incarnation. Its stage is always derived anew from the cache and the
-sentinel's report, so a lost message or response delays the next stage, but never causes a wrong one.
-
-`membership` decides whom to suspect: peers that are unreachable, have confirmed that they stopped, or are expelled.
+The next step is always derived from the current state, so a lost message can delay a step, but never causes a wrong
+one. The module `membership` decides which peers to suspect.
 """
 
 from __future__ import annotations
@@ -39,9 +38,9 @@ IMMEDIATE_TAKEOVER_NODES = 2
 
 
 def stagger_delay_s(context: StepContext, coordinator: int) -> float:
-    """Return this node's delay before it records a suspicion of the coordinator in etcd (decision 0269).
+    """Return how long this node waits before it marks the coordinator as suspected in etcd (decision 0269).
 
-    The nodes' writes are staggered: only one can succeed, and each adds load when etcd can least afford it.
+    The nodes use different delays, because only one write can succeed, and the others would only add load to etcd.
     """
     heard = {one.peer.node for one in context.report.heard if one.up and not one.silent} - {coordinator}
     if (paces := context.paces) is not None:  # nodes at other sites may notice the silence later
@@ -94,10 +93,10 @@ class FailureDetector:
         return tuple(one.unsettled for one in self.by_peer.values() if one.unsettled is not None)
 
     def unreachable_but_alive(self, now: float, context: StepContext, *, suspicions: int = 0) -> frozenset[Peer]:
-        """Return the peers that proved to be alive through etcd but still send no heartbeats.
+        """Return the peers that proved through etcd that they are alive, but still send no heartbeats.
 
-        A peer is included from `suspicions` suspicion timeouts after it cleared the suspicion, until the backoff
-        (`SUSPICION_BACKOFF_FACTOR`) ends.
+        The proof must be at least `suspicions` suspicion timeouts old, and younger than the backoff
+        (`SUSPICION_BACKOFF_FACTOR`).
         """
         limit = SUSPICION_BACKOFF_FACTOR * context.timings.declaration_wait_s
         return frozenset(
@@ -114,9 +113,9 @@ class FailureDetector:
         self.by_peer.setdefault(unsettled.peer, suspicion)
 
     def begin_epoch(self, epoch: int, context: StepContext) -> None:
-        """Drop the suspicions of earlier coordinator epochs, because their lease waits are no longer valid.
+        """Drop the suspicions from earlier epochs (coordinator terms), because their timers are no longer valid.
 
-        Node-down transactions are guarded by their epoch, so the earlier ones can no longer commit.
+        A transaction that declares a node down cannot commit after its epoch has ended.
         """
         for peer, suspicion in list(self.by_peer.items()):
             if suspicion.unsettled is not None and suspicion.unsettled.epoch < epoch:
@@ -126,7 +125,7 @@ class FailureDetector:
         self.cleared_at.clear()
 
     def start(self, peer: Peer, context: StepContext, *, must_leave: bool = False) -> None:
-        """Suspect a peer, or decide that an already suspected peer must leave."""
+        """Start to suspect that a peer is down. With `must_leave`, the peer is expelled even if it is alive."""
         suspicion = self.by_peer.get(peer)
         if suspicion is None:
             quicker = context.suspicion_s(peer.node) < context.timings.suspicion_s
@@ -139,10 +138,10 @@ class FailureDetector:
             suspicion.must_leave = True
 
     def drop_obsolete(self, context: StepContext, silent: frozenset[Peer]) -> None:
-        """Drop the suspicions of peers that are reachable again, recorded as down, or have a new incarnation.
+        """Stop suspecting the peers that are reachable again, are recorded as down, or have rejoined.
 
-        A peer stays suspected if the transaction that declares it down was already sent. That transaction may still
-        commit, and an acknowledgement would let the peer run groups that then start elsewhere (rules 6 and 8).
+        A peer stays suspected while a transaction that declares it down may still commit. Acknowledging its heartbeats
+        would let it run groups that then also start elsewhere (rules 6 and 8).
         """
         for peer in list(self.cleared_at):
             if peer not in silent and context.heard(peer) is not None:
@@ -167,14 +166,14 @@ class FailureDetector:
         return context.view.changed_since(unsettled.guarded_key, unsettled.guarded_revision)
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Record the serial number of the first order that tells the sentinel to stop acknowledging new suspects."""
+        """Note that the sentinel (lease supervisor) will not acknowledge new suspects from order `serial` on."""
         for suspicion in self.by_peer.values():
             if suspicion.order_serial == 0:
                 suspicion.order_serial = serial
                 context.schedule(context.now)
 
     def advance(self, context: StepContext, silent: frozenset[Peer], *, takeover: bool) -> None:
-        """Advance every suspicion. If `takeover` is set, declaring the peer down makes this node coordinator."""
+        """Take the next step for each suspected peer. With `takeover`, this node also becomes coordinator."""
         for suspicion in list(self.by_peer.values()):
             known = context.view.members.get(suspicion.peer.node)
             if suspicion.unsettled is not None and suspicion.declaration_sent:
@@ -336,10 +335,10 @@ class FailureDetector:
         *,
         takeover: bool,
     ) -> None:
-        """Resolve a node-down transaction whose outcome is unknown (rule 8).
+        """Resolve an in-doubt transaction that declares a peer down (rule 8).
 
-        etcd may still commit it, so the peer gets no acknowledgement until then. Repeat the transaction if the node is
-        still lost. Otherwise cancel it, by rewriting the record that guards it.
+        If the peer is still lost, repeat the transaction. Otherwise cancel the transaction by rewriting the peer's
+        member record. Until the outcome is known, the peer's heartbeats are not acknowledged.
         """
         unsettled = suspicion.unsettled
         if unsettled is None or known is None or purposes.DeclareDown(suspicion.peer.node) in context.busy:
@@ -373,7 +372,7 @@ class FailureDetector:
         outcome: Outcome,
         now: float,
     ) -> None:
-        """Process the outcome of an etcd transaction that suspects a node, declares it down or cancels that."""
+        """Process the outcome of an etcd write that suspects a node, declares it down, or cancels a declaration."""
         for suspicion in self.by_peer.values():
             if suspicion.peer.node != purpose.node:
                 continue
@@ -391,10 +390,10 @@ class FailureDetector:
 
     @staticmethod
     def _start_wait(suspicion: Suspicion, result: CommitResult, now: float) -> None:
-        """Start the wait before the peer is declared down, now that the store has confirmed the suspicion.
+        """Start the wait for the peer's lease to expire, now that etcd has marked the peer as suspected.
 
-        An earlier start is unsafe: until the suspicion is recorded, the peer can renew its lease by reading its record
-        (rules 5 and 7).
+        An earlier start is unsafe, because the peer can renew its lease through etcd until it is marked (rules 5 and
+        7).
         """
         suspicion.wait_began_at = now
         suspicion.written_revision = suspicion.adopting or result.position.revision

@@ -1,6 +1,6 @@
-"""Detect from the epoch in a node's heartbeats that quorum was forced there (decisions 0033 and 0279).
+"""Detect from a peer's heartbeats that an operator has forced quorum on that peer (decisions 0033 and 0279).
 
-Each forced quorum begins a new *timeline* of the cluster database. The upper digits of the epoch identify it.
+A forced quorum begins a new *timeline* of etcd. The upper digits of the epoch (the leader's term) are its number.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ LEGACY_FORCED_EPOCH_INCREMENT: Final = 1000
 
 
 def timeline_of(epoch: int) -> int:
-    """Return the timeline number in a coordinator epoch. Each forced quorum raises it; 0 if none occurred."""
+    """Return the timeline number of an epoch: 0 at first, and higher after each forced quorum."""
     return epoch // EPOCHS_PER_TIMELINE
 
 
 def forced_epoch(epoch: int, wall_s: float) -> int:
-    """Return the coordinator epoch to use after a forced quorum. Of two isolated nodes, the later one wins."""
+    """Return the epoch (coordinator term) to use after a forced quorum. A later `wall_s` gives a higher epoch."""
     return max(timeline_of(epoch) + 1, int(wall_s)) * EPOCHS_PER_TIMELINE
 
 
@@ -36,10 +36,10 @@ def peers_on_older_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
 
 
 def is_superseded(epoch: int, heard: Iterable[Heard]) -> bool:
-    """Return True if a cache with this epoch comes from a store that a forced quorum has superseded.
+    """Return True if a peer's heartbeats show that quorum was forced after `epoch`, the epoch of this node's cache.
 
-    Both stores use the same revisions for different changes, so no watch can bring such a cache up to date. An empty
-    cache has epoch 0.
+    An etcd watch cannot update such a cache, because the new etcd cluster reuses revisions for different changes.
+    Return False for epoch 0 (an empty cache).
     """
     return epoch > 0 and any(
         one.acting and not one.silent and one.epoch > epoch + LEGACY_FORCED_EPOCH_INCREMENT // 2 for one in heard

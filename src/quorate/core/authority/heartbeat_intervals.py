@@ -1,10 +1,9 @@
-"""Calculate the heartbeat interval and the suspicion timeout for each pair of nodes (behaviours 02 §4.1).
+"""Calculate the heartbeat interval and the failure detection timeout for each pair of nodes (behaviours 02 §4.1).
 
-The sentinel loads this module, so it uses the standard library only.
+Nodes at different sites are *cross_site*. Nodes at one site are *same_subnet* if they share a network, and
+*cross_subnet* otherwise. Both nodes of a pair calculate the same values. The lease duration is not affected.
 
-Nodes at different sites are *cross_site*, even if they share a network. Nodes at one site are *same_subnet* if they
-share a network (a network is one subnet), and *cross_subnet* otherwise. Both nodes of a pair see the same two records,
-so they calculate the same values. These settings never change the lease duration or the self-fencing time.
+The sentinel (the process that enforces the lease) loads this module, so it uses the standard library only.
 """
 
 from __future__ import annotations
@@ -31,9 +30,9 @@ class HeartbeatSettings:
     """The previous timing profile, while the change to `profile` is in progress."""
 
     def timings(self, locality: Locality = "same_subnet") -> Timings:
-        """Return the heartbeat timings between two nodes whose kind of connection is `locality`.
+        """Return the heartbeat timings for a same-subnet, cross-subnet or cross-site link.
 
-        An unset cross-subnet or cross-site value falls back to the same-subnet value, and then to the profile.
+        An unset value falls back to the same-subnet value, and then to the cluster's timing profile.
         """
         delay_ms = self.delays_ms.get(locality, 0) or self.delays_ms.get("same_subnet", 0)
         threshold = self.thresholds.get(locality, 0) or self.thresholds.get("same_subnet", 0)
@@ -81,9 +80,9 @@ def locality_of(one: NodeLocation, other: NodeLocation) -> Locality:
 
 
 def peer_timings_of(settings: HeartbeatSettings, node: int, locations: Mapping[int, NodeLocation]) -> PeerTimings:
-    """Return the heartbeat intervals and suspicion times between `node` and all other nodes.
+    """Return the heartbeat intervals and suspicion timeouts between `node` and all other nodes.
 
-    If the location of `node` is not known yet, `node` uses the values of one subnet for every peer.
+    If the location of `node` is not known yet, the same-subnet values apply to every peer.
     """
     own = locations.get(node)
     made = {locality: settings.timings(locality).pace for locality in LOCALITIES}
@@ -94,9 +93,9 @@ def peer_timings_of(settings: HeartbeatSettings, node: int, locations: Mapping[i
 
 
 def transition_timings(previous: PeerTimings, wanted: PeerTimings) -> PeerTimings:
-    """Return the shorter heartbeat interval and the longer suspicion time for each pair of nodes.
+    """Return the timings to use during a change: for each peer, the shorter interval and the longer timeout.
 
-    The nodes use these values while a change propagates, so that none suspects a peer that still uses the other values.
+    With these, no node is suspected to be down, whether it uses the `previous` or the `wanted` timings.
     """
     nodes = previous.by_node.keys() | wanted.by_node.keys()
     return PeerTimings(
@@ -106,11 +105,10 @@ def transition_timings(previous: PeerTimings, wanted: PeerTimings) -> PeerTiming
 
 
 def routed_peer_addresses(own: Mapping[str, str], peer: Mapping[str, str]) -> dict[str, str]:
-    """Return, for each network of this node, the address of a peer that shares no network with this node.
+    """Map each network of this node to the heartbeat address of a peer that is reachable only through a router.
 
-    The result is empty if the two nodes share a network. The networks of both nodes are sorted and paired, so both
-    choose the same paths, and a reply comes back to the address that sent the heartbeat. If one node has more networks,
-    its last ones carry no heartbeats to the other.
+    The result is empty if the two nodes share a network. Otherwise their networks are paired in sorted order, so that
+    both nodes choose the same paths. Networks without a partner carry no heartbeats.
     """
     if own.keys() & peer.keys():
         return {}
@@ -118,7 +116,7 @@ def routed_peer_addresses(own: Mapping[str, str], peer: Mapping[str, str]) -> di
 
 
 def parse_heartbeat_settings(cluster: Mapping[str, object]) -> HeartbeatSettings:
-    """Parse the heartbeat settings from the cluster record in the snapshot file that the sentinel reads."""
+    """Parse the heartbeat settings from the cluster's configuration, as stored in the local snapshot file."""
 
     def number(name: str) -> int:
         value = cluster.get(name, 0)

@@ -1,15 +1,14 @@
-"""Decide in the sentinel whether this node may run resources, act as coordinator, and acknowledge a peer.
+"""Decide whether this node may run resources, act as coordinator (leader), and acknowledge a peer's heartbeats.
 
-The rules are those of design §4. Every renewal counts from when its request was sent, not from the response. So a
-delayed response cannot extend the lease beyond the time for which other nodes wait (rule 1). A lease is shortened only
-when it is revoked to stop all resources.
+This state machine runs in the sentinel, the node's supervisor process, and follows the rules of design §4. The methods
+of `Lease` do no I/O: they return effects, which the caller must execute.
 
-When the lease expires, the sentinel freezes the groups that allow it and stops the others (self-fencing). An ordinary
-renewal resumes the frozen groups (rule 15). Once nothing is frozen, the sentinel confirms to the other nodes that
-nothing runs. They then take over without waiting, so that incarnation must never get a lease again (rule 10).
+A renewal counts from when its request was sent. So a delayed response cannot extend the lease beyond the time for which
+other nodes wait (rule 1).
 
-The caller passes in responses from the store (`Renewal`), the daemon's orders (`Order`) and messages from other
-sentinels (`Heartbeat`, `Acknowledgement`). The methods of `Lease` return effects, which the caller must execute.
+When the lease expires, the sentinel freezes the groups that allow freezing, and stops the others (self-fencing). A
+renewal thaws the frozen groups (rule 15). Once all groups have stopped, the sentinel tells the other nodes, which take
+over immediately. This node must then rejoin the cluster to get a new lease (rule 10).
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ class StopAllResources:
 class PublishLeaseExpiry:
     """Lease effect: resources may run until `until`, in seconds since boot.
 
-    The caller passes the expiry time on to the resource hosts (shared memory), the nftables filter and the watchdog.
+    The caller passes this time on to the processes that run resources, the nftables filter and the watchdog.
     """
 
     incarnation: str
@@ -50,9 +49,9 @@ class PublishLeaseExpiry:
 class FreezeGroups:
     """Lease effect: freeze `groups`, stop all other resources, then call `confirm_frozen`.
 
-    Frozen resource hosts cannot stop anything, so the kernel must kill the caller if it has not issued all commands
-    before the deadline `by`. Hosts frozen after `freeze_by` may have begun to stop their resources; the caller must
-    then end the incarnation.
+    The caller must have the kernel kill it unless it issues all commands by the deadline `by`, because frozen processes
+    cannot self-fence. If freezing happens after `freeze_by`, resources may already be stopping, and the caller must
+    revoke the lease.
     """
 
     groups: frozenset[str]
@@ -85,7 +84,7 @@ LeaseEffect = StopAllResources | PublishLeaseExpiry | FreezeGroups | KillFrozenG
 
 
 class LeasePhase(Enum):
-    """Lifecycle phase of a node's lease. Phases only advance, except that a renewal ends a suspension."""
+    """Lifecycle phase of a node's lease. Phases only advance, except that a renewal leads from SUSPENDED to GRANTED."""
 
     NONE = "the daemon has not named an incarnation yet"
     WAITING = "the incarnation never had a lease, so nothing of it runs"
@@ -174,14 +173,13 @@ class Lease:
     def times(self) -> LeaseTimes:
         """The lease duration and self-fencing time that apply to the next renewals.
 
-        Once admitted, a node takes them from its member record, because other nodes wait for the recorded times (rule
-        17).
+        A member uses the values in its etcd record, because other nodes base their waits on those (rule 17).
         """
         return self.order.lease_times or self.timings.lease_times
 
     @property
     def revoked(self) -> bool:
-        """True if no message can grant or renew a lease of the current incarnation (rule 10)."""
+        """True if the lease can no longer be granted or renewed until the node joins the cluster anew (rule 10)."""
         return self.phase in REVOKED_PHASES
 
     def is_valid(self, now: float) -> bool:
@@ -193,7 +191,7 @@ class Lease:
         return self.is_valid(now) or self.phase not in ACTIVE_PHASES or self.phase is LeasePhase.SUSPENDED
 
     def is_valid_or_suspended(self, now: float) -> bool:
-        """Return True if the lease is valid, or if the resource hosts are (about to be) frozen until it is renewed."""
+        """Return True if the lease is valid, or has expired and the groups are or will be frozen, not stopped."""
         about_to_freeze = self.phase is LeasePhase.GRANTED and self.limits is not None and now < self._freeze_by
         return self.is_valid(now) or about_to_freeze or self.suspension is not None
 
@@ -204,8 +202,7 @@ class Lease:
     def acting(self, now: float) -> bool:
         """Return True if this node may act as coordinator at `now` (rule 4).
 
-        The authority expires like a lease, so that a partitioned coordinator stops granting leases before it is
-        replaced.
+        The role expires like a lease, so a partitioned coordinator stops granting leases before it is replaced.
         """
         return self._has_role and now < self._role_until()
 
@@ -223,20 +220,19 @@ class Lease:
         return self.order.epoch <= self.released_epoch
 
     def _role_until(self) -> float:
-        """Return when this node's coordinator authority expires, as confirmed by etcd or by all nodes' acks.
+        """Return when this node's coordinator role expires. Either etcd or heartbeat acks from all nodes extend it.
 
-        The acknowledgements keep groups running during an etcd outage. They are safe, because a node stops
-        acknowledging the coordinator before it begins to replace it, unless the role was released (rules 4 and 12).
+        The acks keep groups running during an etcd outage. This is safe, because a node stops acknowledging the
+        coordinator before it tries to replace a coordinator that has not resigned (rules 4 and 12).
         """
         since = self._acknowledged_by_all()
         by_all = since + self.times.lease_s if since > 0.0 else 0.0
         return max(self._store_role_until, by_all)
 
     def _acknowledged_by_all(self) -> float:
-        """Return the send time of the oldest of the required peers' last acknowledged heartbeats, or 0.0.
+        """Return the latest time since which every required peer has acknowledged a heartbeat, or 0.0.
 
-        This runs several times per datagram, so the result is cached until the daemon's order changes or the oldest
-        acknowledgement is replaced.
+        Times are those at which the heartbeats were sent. The result is cached, because this runs for every datagram.
         """
         order = self.order
         if self._calculated_for is not order:
@@ -280,10 +276,10 @@ class Lease:
     # ---------------------------------------------------------------- events
 
     def apply_order(self, order: Order, now: float) -> tuple[LeaseEffect, ...]:
-        """Apply the desired state that the daemon sent, and return the effects for the sentinel to execute.
+        """Apply the desired state that the daemon sent, and return the effects for the caller to execute.
 
-        A new incarnation begins only after the previous one has ended, because other nodes take it as evidence that
-        nothing of the previous one runs.
+        An order for a new incarnation (membership session) is deferred until all resources have stopped, because other
+        nodes take a new incarnation as evidence of that.
         """
         self.record_progress(now)
         previous = self.order.incarnation
@@ -321,11 +317,10 @@ class Lease:
         return self._extend(until, now)
 
     def adopt_epoch(self, heartbeat: Heartbeat) -> None:
-        """Adopt a newer coordinator epoch from that coordinator's heartbeat, before the daemon reports it.
+        """Switch to a newer epoch (coordinator term) that the new coordinator announces in its heartbeat.
 
-        The new coordinator must be able to renew this node's lease while this node's daemon hangs (rule 12). This is
-        safe: an acting coordinator has seen its epoch committed, so no transaction that is guarded by an earlier epoch
-        can commit.
+        The lease can then be renewed even while this node's daemon hangs (rule 12). This is safe, because the new epoch
+        is already committed in etcd, so no transaction from an earlier epoch can commit.
         """
         if heartbeat.acting and heartbeat.epoch > self.order.epoch and self.order.up and not self.revoked:
             sender = heartbeat.sender
@@ -366,17 +361,16 @@ class Lease:
     def _may_acknowledge(self, sender: Peer, now: float) -> bool:
         """Return True if this node may acknowledge heartbeats of `sender` now.
 
-        The coordinator needs valid authority to do so, or it may have been replaced. Other nodes acknowledge only it.
+        The coordinator may do so until its role expires. Any other node acknowledges only the coordinator.
         """
         if self.order.coordinator == self.node:
             return self.acting(now)
         return sender.node == self.order.coordinator and not self.revoked
 
     def acknowledgement_in(self, heartbeat: Heartbeat, sent_at: float) -> Acknowledgement | None:
-        """Extract the acknowledgement, piggybacked on a peer's heartbeat, of our heartbeat sent at `sent_at`.
+        """Return the ack that a peer's `heartbeat` carries for the heartbeat that this node sent at `sent_at`.
 
-        Return None if our heartbeat may belong to an earlier incarnation. The epoch is taken from the peer's heartbeat,
-        because the peer acknowledges no other.
+        Return None if `sent_at` is before the start of this node's current incarnation (membership session).
         """
         if sent_at <= self._began_at:
             return None
@@ -423,7 +417,7 @@ class Lease:
     def tick(self, now: float) -> tuple[LeaseEffect, ...]:
         """Check whether the lease has expired or the daemon hangs, and return the resulting effects.
 
-        A coordinator whose daemon hangs releases the role, because it cannot fail over groups. Its groups keep running.
+        If the daemon hangs, this node resigns as coordinator, because it cannot fail groups over. Its groups stay up.
         """
         effects: list[LeaseEffect] = []
         if self.phase is LeasePhase.GRANTED and now >= self.lease_until:
@@ -467,9 +461,9 @@ class Lease:
         return self.phase is LeasePhase.SUSPENDED and until - now >= self.times.lease_s / 2
 
     def _expire(self, now: float) -> tuple[LeaseEffect, ...]:
-        """Suspend the groups that allow it, unless the resource hosts may have begun to stop them (rule 15).
+        """Handle lease expiry: freeze the groups that allow it, or stop everything if it is too late to freeze.
 
-        The node cannot know whether another one takes over. Frozen groups are inactive, but can resume if none does.
+        Frozen groups can resume if no other node takes them over (rule 15).
         """
         self.lapsed_at = self.lease_until
         if self.limits is not None and now < self._freeze_by:

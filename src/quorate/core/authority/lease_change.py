@@ -1,8 +1,8 @@
-"""Change the length of this node's lease while it runs resources (design §4 rule 17).
+"""Change the duration of this node's lease while the node runs resources (design §4 rule 17).
 
-Other nodes wait for the times in this node's member record. If the lease were longer than recorded, they could take
-over groups that still run. So the record grows before the lease does, and shrinks only after the last long lease has
-expired.
+Before a takeover, other nodes wait for the lease duration that this node has recorded in etcd. The real lease must
+never be longer, or they could take over groups that still run. So a longer duration is recorded before it is used, and
+a shorter one is recorded only after the last long lease has expired.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class LeaseTimeAdjuster:
             self._shorten(context, self._followed_at + recorded.declaration_wait_s)
 
     def _lengthen(self, context: StepContext, times: LeaseTimes) -> None:
-        """Store longer lease times, even if already stored: an earlier write of shorter ones may still commit."""
+        """Write longer lease times to etcd, even if unchanged, so that a delayed write of shorter ones fails."""
         if self._record(context, times):
             context.log_rule(17, "record a longer lease", context.node)
 
@@ -70,7 +70,7 @@ class LeaseTimeAdjuster:
         return context.commit(purposes.RecordLeaseTimes(), guards, (member_put_op(with_lease_times(me.record, times)),))
 
     def handle_outcome(self, request: Request, outcome: Outcome, incarnation: str) -> None:
-        """Start using the new lease times once etcd confirms their write. No earlier write can commit then."""
+        """Start to use the new lease times if `outcome` confirms that etcd has stored them."""
         match request, outcome:
             case CommitRequest(writes=(Put(value=value),)), ResponseOutcome(result=CommitResult(succeeded=True)):
                 written = decode(value, MemberRecord)

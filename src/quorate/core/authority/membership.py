@@ -1,8 +1,8 @@
 """Maintain this node's cluster membership, and detect failures of other nodes (design §4).
 
-`step` is level-triggered: it acts on the cached etcd records and the sentinel's latest report, not on the last event.
-Each step issues at most one etcd request per purpose, and builds the sentinel's complete desired state (its order).
-`handle_outcome` processes the outcomes of the requests. `Membership` also drives the other modules of this package.
+`Membership.step` is level-triggered: it acts on the current state, not on the last event. Each step returns etcd
+requests, and the desired state for the sentinel (the process that enforces the lease). `Membership.handle_outcome`
+processes the results of the requests. `Membership` also drives the other modules of this package.
 """
 
 from __future__ import annotations
@@ -147,18 +147,18 @@ class Membership:
 
     @property
     def replaced_nodes(self) -> frozenset[int]:
-        """The nodes that may still run groups from before a forced quorum. This node forms no cluster meanwhile."""
+        """The nodes left out of a forced quorum that may still run groups. They block cluster formation."""
         return self._tasks.formation.replaced_nodes
 
     @property
     def is_giving_up(self) -> bool:
-        """True if this node is ending its current incarnation and will come back with a new one."""
+        """True if this node is stopping all its resources in order to leave the cluster and join it again."""
         return self._given_up == self.incarnation != ""
 
     def give_up(self) -> bool:
-        """Stop all resources of this incarnation, confirm that they have stopped, and begin a new incarnation.
+        """Have this node stop all its resources, leave the cluster and join it again.
 
-        Return False if this node was already giving up this incarnation.
+        Return False if that was already requested.
         """
         new = not self.is_giving_up
         self._given_up = self.incarnation
@@ -213,10 +213,10 @@ class Membership:
         )
 
     def adopt(self, report: Report) -> None:
-        """Restore the incarnation and the in-doubt transactions of the previous daemon from the sentinel.
+        """After a daemon restart, restore the previous daemon's state from the sentinel's (supervisor's) report.
 
-        The transactions may still commit, so the affected nodes must stay unacknowledged across a daemon restart (rule
-        8). Only the sentinel's first report lists them. Pass it when it arrives: the first step may see a newer report.
+        The state includes in-doubt transactions, whose nodes must still get no heartbeat acks (rule 8). Only the
+        sentinel's first report contains this state, so call this method as soon as that report arrives.
         """
         previous = report.order
         if previous is None or self._adopted:
@@ -267,8 +267,8 @@ class Membership:
     def _keeps_others_from_forming(self, context: StepContext, me: Versioned[MemberRecord]) -> bool:
         """Return True if this node must declare itself down, so that a joining node can form the cluster (rule 13).
 
-        This node cannot stop its resources and there is no coordinator, so it would stay recorded as up and block the
-        others. It waits as long as another node would, counted from the real expiry of its lease.
+        That is so if this node has lost its lease but cannot stop its resources, and no coordinator exists to declare
+        it down. The node first waits as long after its lease expiry as a coordinator would.
         """
         view, report = context.view, context.report
         if not report.is_ending or report.incarnation != self.incarnation or view.expulsions_left == 0:
@@ -279,7 +279,7 @@ class Membership:
         return bool(joining) and has_waited and not any(one.acting for one in heard)
 
     def _lease_end(self, context: StepContext) -> float:
-        """Return the wall-clock time at which the previous lease expired, or else at which this daemon started."""
+        """Return the wall-clock time at which the last lease expired; without one, when this node began to join."""
         return context.wall_s - max(0.0, context.now - (context.report.lease_until or self._incarnation_began_at))
 
     def _begin_incarnation(self, context: StepContext) -> None:

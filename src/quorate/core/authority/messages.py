@@ -1,8 +1,8 @@
-"""Define the messages between daemon and sentinel, and between the sentinels of different nodes.
+"""Define the messages of the sentinel, the supervisor process that enforces a node's lease.
 
-An `Order` is the daemon's complete desired state for the sentinel, and is idempotent. The sentinel reports the serial
-of the order in effect. So if a message is lost or late, the next one replaces it. The messages contain only plain
-values, to keep the sentinel small.
+A sentinel talks to its node's daemon and to the sentinels of other nodes. The daemon always sends the complete desired
+state (`Order`), so the next message makes up for a lost or late one. Messages contain only plain values, to keep the
+sentinel small.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from quorate.model.quorum.member_log import RaftLogPosition
 
 
 class Peer(NamedTuple):
-    """A node number and one of its incarnations. A named tuple for speed: it keys every per-datagram lookup."""
+    """A node number and an incarnation: the id of one membership session of that node, from join to exit."""
 
     node: int
     incarnation: str
@@ -24,10 +24,10 @@ class Peer(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Unsettled:
-    """An in-doubt transaction: its outcome is unknown, and the store may still commit it (rule 8).
+    """An in-doubt transaction: its outcome is unknown, and etcd may still commit it (rule 8).
 
-    The sentinel keeps a copy, because the transaction can outlive the daemon that sent it. `guarded_revision` is the
-    revision of the guarded key. Once that key changes, the transaction can no longer commit.
+    The transaction can commit only while `guarded_key` is at `guarded_revision`. The sentinel (the node's supervisor
+    process) keeps a copy, because the transaction can outlive the daemon that sent it.
     """
 
     kind: str  # "declaration" | "admission" | "takeover" | "forming"
@@ -39,7 +39,7 @@ class Unsettled:
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """The complete desired state that the daemon sends to its sentinel."""
+    """The complete desired state that the daemon sends to its sentinel, the process that enforces the lease."""
 
     serial: int
     incarnation: str = ""
@@ -92,9 +92,9 @@ class SuspendLimits:
 
 @dataclass(frozen=True, slots=True)
 class Renewal:
-    """Message to the sentinel: an etcd response justifies renewing the lease, counted from `since`.
+    """Message from the daemon: renew the lease, because etcd has confirmed that this node is a member.
 
-    `since` is when the request was sent, because the record may have changed before the response arrived (rule 1).
+    The lease counts from `since`, the time at which the etcd request was sent (rule 1).
     """
 
     incarnation: str
@@ -146,7 +146,7 @@ class Acknowledgement:
 
 
 class Heard(NamedTuple):
-    """A peer's state, as the sentinel derives it from the peer's heartbeats."""
+    """What this node knows about a peer from the peer's heartbeats."""
 
     peer: Peer
     epoch: int
@@ -178,7 +178,7 @@ _STABLE_FIELDS = attrgetter(*(name for name in Heard._fields if name not in {"lo
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """The sentinel's complete state, sent to the daemon on every change and once per heartbeat interval."""
+    """The state of the lease and of all peers, which the sentinel (supervisor process) reports to the daemon."""
 
     serial: int
     """Serial number of the daemon's order in effect. It confirms that acks to suspected peers have stopped."""

@@ -1,6 +1,6 @@
-"""Define tags that identify the purpose of each of the daemon's etcd requests (rules: design §4).
+"""Define tags that identify the purpose of each of the daemon's etcd requests. Rule numbers refer to design §4.
 
-The tag routes the outcome to its handler. At most one request per tag is in flight.
+A tag routes the request's outcome to its handler. At most one request per tag is in flight.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ class ReportNode(LocalValue):
 
 
 class ClearStoppingFlag(LocalValue):
-    """Tag of the etcd write that clears this node's *stopping* flag."""
+    """Tag of the etcd write that clears the request to shut this node down."""
 
 
 Purpose = (

@@ -1,8 +1,8 @@
 """Renew this node's lease through etcd (design §4 rules 3 and 4).
 
-If heartbeat acknowledgements are missing, the node reads its member record instead, so that a coordinator or heartbeat
-fault stops no healthy group. This module also clears a suspicion against this node, and updates the cache from each
-response (rule 9). The lease itself lives in the sentinel (`lease`).
+Normally, acknowledged heartbeats renew the lease. If the acknowledgements are missing, the node renews it by reading
+its membership record from etcd, so that healthy groups keep running. If the record marks the node as suspected to be
+down, the node clears that mark. Every response also updates the cache (rule 9).
 """
 
 from __future__ import annotations
@@ -74,8 +74,8 @@ def apply_response(request: Request, result: StoreSnapshot | CommitResult, view:
 def renewal_from_response(node: int, incarnation: str, request: Request, outcome: ResponseOutcome) -> Renewal | None:
     """Return the lease renewal that a response to `RenewLease` or `ClearSuspicion` justifies, or None.
 
-    The renewal counts from when the request was sent, because a suspicion may have been recorded before the response
-    arrived. `ClearSuspicion` renews the incarnation whose record it wrote, which need not be the current one.
+    The renewal counts from when the request was sent, because another node may have marked this node as suspected
+    before the response arrived.
     """
     key = keys.member_key(node)
     match outcome.result:

@@ -1,7 +1,7 @@
-"""Choose a longer lease while only the store can renew it (design §4 rule 17, decision 0280).
+"""Choose a longer lease while the lease can be renewed only through etcd (design §4 rule 17, decision 0280).
 
-Acknowledgements from other nodes keep a lease alive while the daemon or etcd restarts. A node that is alone gets none,
-so with the usual lease such a restart would interrupt its groups.
+Heartbeat acknowledgements from other nodes keep a lease alive while the daemon or etcd restarts. A node that is alone
+gets none, so with the usual lease such a restart would interrupt its groups.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ SINGLE_NODE_LEASE_S: Final = 5.0
 
 
 def depends_on_store(view: AuthorityView) -> bool:
-    """Return True if leases need etcd to be renewed, because heartbeat acks cannot replace it (rule 4)."""
+    """Return True if leases can be renewed only through etcd, and not by heartbeat acks (rule 4)."""
     up = view.up()
     return len(up) == 1 or not view.is_needed_for_quorum(up)
 
@@ -37,9 +37,9 @@ class SingleNodeLease:
         return usual
 
     def _stays_alone(self, context: StepContext) -> bool:
-        """Return True if this node is up alone, and no other node is about to join.
+        """Return True if this is the only node that is up, and no other node is about to join.
 
-        A node that sends heartbeats gets time to join. Otherwise every cluster would start with the longer lease.
+        A peer that sends heartbeats gets time to join. Otherwise every cluster would start with the single-node lease.
         """
         if len(context.view.up()) > 1:
             self._alone_since = None

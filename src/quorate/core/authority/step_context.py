@@ -50,7 +50,7 @@ class NotExecutedOutcome(LocalValue):
 
 
 class UnknownOutcome(LocalValue):
-    """Outcome of an etcd request: it may have been executed, or may still be after the timeout (rule 8)."""
+    """Outcome of an etcd request: unknown. The request may have been executed, or may be executed later (rule 8)."""
 
 
 Outcome = ResponseOutcome | NotExecutedOutcome | UnknownOutcome
@@ -116,9 +116,9 @@ class StepContext(MutableState):
         return self.timings if self.paces is None else self.timings.with_heartbeat(self.paces.of(node))
 
     def declaration_wait_s(self, record: MemberRecord) -> float:
-        """Return how long the node of `record` must be suspected before it is declared down.
+        """Return how long the node of `record` must be suspected before it is declared down, in seconds.
 
-        The times come from that record, because the node's lease may be longer than this node's (rules 7 and 17).
+        The wait depends on that node's lease, which may be longer than the local one (rules 7 and 17).
         """
         return lease_times_of(record, self.timings.lease_times).declaration_wait_s
 
@@ -135,7 +135,7 @@ class StepContext(MutableState):
         return 0 < order_serial <= self.report.serial
 
     def has_confirmed_end(self, peer: Peer) -> bool:
-        """Return True if the peer's sentinel confirms that all resources of this incarnation have stopped.
+        """Return True if the peer has confirmed that all its resources have stopped.
 
         The peer can then be declared down without waiting for its lease to expire (rule 10).
         """
@@ -160,9 +160,9 @@ class StepContext(MutableState):
         return self.wall_s - waited_s - (join_request.record.at_s - join_request.record.stopped_at_s)
 
     def common_stop_time(self) -> float:
-        """Return the wall-clock time at which all nodes lost their leases; 0.0 unless this node just re-formed.
+        """Return the wall-clock time at which the whole cluster lost its leases, or 0.0 if that is unknown.
 
-        This node was still recorded as up, so no coordinator has worked since its lease expired.
+        The time is known only if this node has just formed the cluster again, without a reboot in between.
         """
         coordinator, own = self.view.coordinator, self.view.members.get(self.node)
         if coordinator is None or own is None or not coordinator.record.machine_kept_running:

@@ -1,7 +1,7 @@
-"""Track which groups a node without a lease has frozen, and how long they may stay so (design §4 rule 15).
+"""Track which groups a node has frozen after its lease expired, and for how long (design §4 rule 15).
 
-Freezing lets groups survive a network outage without a restart, if no other node takes them over. `lease` decides when
-a suspension begins and ends. The sentinel loads this module, so it uses the standard library only.
+Freezing lets groups survive a network outage without a restart, if no other node takes them over. The sentinel (the
+process that enforces the lease) loads this module, so it uses the standard library only.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ SuspendLimitsByGroup = Mapping[str, float]
 
 @dataclass(frozen=True, slots=True)
 class Suspension:
-    """The state of a node that has lost its lease and keeps its incarnation. Times are seconds since boot."""
+    """The state of a node that has frozen its groups until its lease is renewed. Times are seconds since boot."""
 
     since: float
     """When the lease expired."""
@@ -59,5 +59,5 @@ class Suspension:
         return replace(self, groups=groups, settle_by=self.settle_by or now + FREEZE_TIMEOUT_S)
 
     def is_over(self, now: float) -> bool:
-        """Return True if no frozen group is left, and a node that had no groups has reached its idle timeout."""
+        """Return True if no frozen group is left. On a node that had no groups, a grace period must also pass."""
         return not self.groups and (not self.is_idle or now >= self.since + IDLE_SUSPENSION_TIMEOUT_S)

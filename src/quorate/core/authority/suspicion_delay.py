@@ -1,7 +1,7 @@
-"""Delay suspecting nodes whose links return late after an outage of all networks (design §4 rule 16).
+"""Delay failure detection after an outage of all networks, because links return unevenly (design §4 rule 16).
 
-After a switch restarts, its ports come up one by one. The first nodes with a majority would take over the groups of the
-last ones, which are only suspended and would resume a moment later. Safety does not depend on this delay.
+After a switch restarts, its ports come up one by one. Without a delay, the first nodes to regain quorum would take over
+the groups of nodes that are about to return. Safety does not depend on this delay.
 """
 
 from __future__ import annotations
@@ -67,9 +67,9 @@ class SuspicionDelay:
         )
 
     def _revoked(self, context: StepContext) -> Iterator[Peer]:
-        """Yield the peers that are recorded as up, although their heartbeats have long said that they are not.
+        """Yield the peers that etcd records as up, but whose heartbeats have long reported them as not up.
 
-        A new node says the same until it has read its admission, so a peer that was never seen up gets more time.
+        A newly admitted peer gets more time, because it reports the same until it learns of its admission.
         """
         recorded = {peer_of(known.record) for known in context.view.up().values()}
         heard = [one for one in context.report.heard if one.peer in recorded and not one.silent]

@@ -1,8 +1,8 @@
 """Define a cluster's heartbeat, lease and etcd timings, and the values derived from them (design §4).
 
-All values are seconds; users see milliseconds (`docs/reference/timings.md`). The heartbeat interval and the suspicion
-timeout (S) can differ for each pair of nodes. The lease duration (L) and the self-fencing time (G) differ between nodes
-only while they are being changed (rule 17).
+All values are seconds; users see milliseconds (`docs/reference/timings.md`). The heartbeat interval and the failure
+detection (suspicion) timeout can differ for each pair of nodes. The lease duration and the self-fencing time are the
+same on all nodes, except during a change (rule 17).
 """
 
 from __future__ import annotations
@@ -56,13 +56,12 @@ class HeartbeatTiming:
     def path_timeout_s(self) -> float:
         """Seconds without heartbeats on one network path after which connections move to another path.
 
-        It is capped at 2.5 heartbeats: a long lease lengthens the suspicion timeout, but that is no reason to stay on a
-        dead network.
+        The value is capped at 2.5 heartbeat intervals, so that a long lease does not delay the switch.
         """
         return min(self.suspicion_s / 2, 2.5 * self.heartbeat_s)
 
     def max_tolerant(self, other: HeartbeatTiming) -> HeartbeatTiming:
-        """Return the shorter interval and the longer suspicion time, which are safe whichever the peer uses."""
+        """Return the shorter interval and the longer timeout, which work whether a peer uses `self` or `other`."""
         return HeartbeatTiming(min(self.heartbeat_s, other.heartbeat_s), max(self.suspicion_s, other.suspicion_s))
 
     def slowest(self, *others: HeartbeatTiming) -> HeartbeatTiming:
@@ -108,7 +107,7 @@ class Timings:
 
     @property
     def profile_lease_s(self) -> float:
-        """The timing profile's lease duration, ignoring a `lease_ms` override (found by etcd election timeout)."""
+        """The default lease duration of the timing profile that has the same etcd election timeout."""
         same = (one.lease_s for one in PROFILES.values() if one.store_election_s == self.store_election_s)
         return next(same, self.lease_s)
 
@@ -123,10 +122,9 @@ class Timings:
 
     @property
     def renew_margin_s(self) -> float:
-        """Remaining lease time below which the daemon renews the lease through etcd (rule 3).
+        """Remaining lease time, in seconds, below which the daemon renews the lease through etcd (rule 3).
 
-        That happens only if heartbeat acknowledgements are missing, or cannot replace etcd, as on the only node that is
-        up.
+        While heartbeat acknowledgements renew the lease, the remaining time stays above this margin.
         """
         return self.renew_margin_with(self.heartbeat_s)
 
@@ -136,9 +134,9 @@ class Timings:
 
     @property
     def progress_interval_s(self) -> float:
-        """Interval at which an idle daemon sends a keepalive to the sentinel.
+        """Seconds between the keepalives from an idle daemon to the sentinel, the process that enforces the lease.
 
-        The sentinel responds with a report, so the lease expiry time that the daemon has is never stale.
+        Each response tells the daemon the current expiry time of the lease.
         """
         return min(0.25, self.lease_s / 5)
 
@@ -203,10 +201,10 @@ PROFILES = {"default": DEFAULT_TIMINGS, "fast": FAST_TIMINGS, "wide": WIDE_TIMIN
 
 
 def effective_timings(profile: str, delay_ms: int = 0, threshold: int = 0, lease_ms: int = 0) -> Timings:
-    """Return the profile's timings, with overrides for the heartbeat interval, threshold and lease time.
+    """Return a timing profile's values, with overrides for the heartbeat interval, threshold and lease duration.
 
-    `threshold` is the number of heartbeats that may be missed. 0 keeps the profile's value. Without a `threshold`, a
-    long lease also lengthens the suspicion time.
+    `threshold` is the number of heartbeats that may be missed. An override of 0 keeps the profile's value. If
+    `threshold` is 0, a longer lease also raises the number of heartbeats that may be missed.
     """
     timings = PROFILES[profile]
     if not (delay_ms or threshold or lease_ms):

@@ -1,1 +1,1 @@
-"""Decide whether a node is eligible to run a group: its node checks, labels, resource types and units."""
+"""Decide whether a node may run a group, given its health checks, labels, resource types and systemd units."""

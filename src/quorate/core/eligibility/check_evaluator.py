@@ -1,7 +1,7 @@
-"""Debounce the runs of a node check (such as a gateway ping), and decide when to publish its result.
+"""Debounce the results of a node check (such as a gateway ping), and decide when to write them to etcd.
 
-A node writes its result only if the state has changed, or if a group on another node waits for a new run (decision
-0252).
+A node writes a result when the check's state changes, or to confirm that a check which has failed on another node still
+passes here (decision 0252).
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ class CheckEvaluator:
         self._began_at_revision = 0
 
     def needs_recheck(self) -> bool:
-        """Return True if the node check should run now, because it has failed on another node since its last run."""
+        """Return True if the check should run again now: it passed here, but has since failed on another node."""
         passes = self._result is not None and self._result.state == "passed"
         return passes and self._last_peer_failure_revision() > self._began_at_revision
 

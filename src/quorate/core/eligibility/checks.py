@@ -1,4 +1,4 @@
-"""Evaluate node checks and node labels for the placement of a group (decision 0252).
+"""Evaluate node checks (such as a gateway ping) and node labels for the placement of a group (decision 0252).
 
 A label is a hard constraint. A check only ranks the nodes, so it can never leave a group without a node.
 """
@@ -66,16 +66,16 @@ def checks_fixed_by_move(
 
 
 def has_passed_since_failure(view: ClusterView, gain: Reason, other: int) -> bool:
-    """Return True if the node check named in `gain` passed on `other` after `other` saw it fail elsewhere."""
+    """Return True if the node `other` has rerun and passed a check since it learned of the failure `gain`."""
     failed, passed = (check_report(view, gain.subject, node) for node in (gain.node, other))
     return failed is not None and passed is not None and passed.record.tried_at_revision >= failed.revision
 
 
 def check_penalty(view: ClusterView, group: GroupSpec, node: int) -> int:
-    """Return a node's placement penalty: 2 per failed node check of the group, plus 1 if any is still pending.
+    """Return a node's placement penalty: 2 per failed node check, plus 1 if any check is recovering or unreported.
 
-    A missing result does not penalize the current owner, or the first node to report after a cold start would get all
-    groups.
+    Unreported checks do not count on the group's owner. Otherwise the first node to report after a cold start would get
+    all groups.
     """
     codes, known = [one.code for one in _obstacles(view, group, node)], view.assignments.get(group.id)
     is_owner = known is not None and known.record.owner == node

@@ -1,4 +1,4 @@
-"""Check from the node statuses whether a node has a group's resource types, and find version skew (decision 0165).
+"""Check whether a node has the resource types that a group needs, and find version skew (decision 0165).
 
 Different versions do not prevent a move, because a type is upgraded node by node.
 """
@@ -13,7 +13,7 @@ from quorate.model.resources.workload import Reason, ResourceSpec
 
 
 def types_to_check(view: ClusterView, members: Iterable[ResourceSpec]) -> tuple[str, ...]:
-    """Return those resource types of `members` that some node may lack: custom or reported unusable ones."""
+    """Return the types of the resources `members` that are custom, or that some node reports as unusable."""
     missing = {name for known in view.types.values() for name in known.record.unusable} | view.registered_types.keys()
     return tuple(spec.type for spec in members if spec.type in missing) if missing else ()
 
@@ -28,9 +28,9 @@ def missing_type_reason(view: ClusterView, node: int, types: Iterable[str]) -> R
 
 
 def unreported_type_reason(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
-    """Return a reason if the node has not yet reported on one of the registered custom `types`; else None.
+    """Return a reason if the node has not yet reported whether it can use one of the custom `types`; else None.
 
-    This lasts only a moment after the node has joined or come back, so the node can still have data of the type.
+    This state is brief: it occurs only just after the node has joined or rejoined.
     """
     report = type_report(view, node)
     for name in types:
@@ -46,7 +46,7 @@ def type_report(view: ClusterView, node: int) -> ResourceTypesStatus:
 
 
 def is_type_on_any_node(view: ClusterView, name: str) -> bool:
-    """Return True if a node that is up has reported a version of this type, so that it can use the type."""
+    """Return True if at least one node that is up can use this resource type."""
     return any(name in view.types[node].record.versions for node in view.types.keys() & view.authority.up())
 
 

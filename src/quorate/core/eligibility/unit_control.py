@@ -34,10 +34,10 @@ def clean_stop_reason(view: ClusterView, spec: ResourceSpec) -> str:
 
 
 def uncontrolled_unit_reason(view: ClusterView, assignment: Assignment, units: Iterable[str]) -> Reason | None:
-    """Return a reason if one of the systemd `units` may still run outside the cluster on a live node; else None.
+    """Return a reason if one of the systemd `units` may run outside the cluster's control on a live node; else None.
 
-    On the owner, a unit may already run: its resource host handles it according to `already_running_action`. The unit
-    of a clone instance may run on every other node.
+    A unit that already runs on the group's owner is accepted (see `already_running_action`). For a clone instance, only
+    the instance's node is checked.
     """
     owner = assignment.owner
     for unit in units:
@@ -51,7 +51,7 @@ def uncontrolled_unit_reason(view: ClusterView, assignment: Assignment, units: I
 
 
 def unit_state(view: ClusterView, node: int, unit: str) -> UnitState | None:
-    """Return the state of a unit as a node's current incarnation reports it; None before its first report."""
+    """Return the state of a systemd unit on a node; None if the node has not reported it since it last joined."""
     known, member = view.units.get(node), view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
         return None

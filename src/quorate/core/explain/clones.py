@@ -79,7 +79,7 @@ def _is_broken(view: ClusterView, instance: str) -> bool:
 
 
 def describe_withdrawal(view: ClusterView, name: str, why: Reason) -> str:
-    """Describe why an instance of a cloned group keeps its resource `name` offline."""
+    """Describe why an instance of a cloned group keeps its resource `name` offline ("withdrawn")."""
     return f"resource {name} is withdrawn: {format_reason(view, why)}"
 
 

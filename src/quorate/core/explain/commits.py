@@ -38,7 +38,7 @@ def standbys_after_pending_changes(view: ClusterView, spec: ResourceSpec) -> fro
 
 
 def missing_standbys_after_move(view: ClusterView, spec: ResourceSpec, target: int) -> int:
-    """Return how many standbys the new primary would lack after a switchover, if the old primary follows it."""
+    """Return how many required standbys would be missing after a switchover to the node `target`."""
     if not is_primary_running(view, spec):
         return 0
     owner = view.assignments[spec.group].record.owner

@@ -1,7 +1,6 @@
-"""Explain why a group is on its node, why the group does not run, and what would help (design §1, promise 5).
+"""Explain why a group is on its node or does not run, and suggest remedies (design §1, promise 5).
 
-The reasons come from the same functions that the coordinator uses for its decisions, so an explanation cannot differ
-from what the coordinator does.
+The explanations call the same functions as the real placement decisions, so the two cannot disagree.
 """
 
 from __future__ import annotations
@@ -253,10 +252,10 @@ def _obstacles(
     resource_steps: dict[str, tuple[str, ...]],
     parts: dict[str, tuple[str, ...]],
 ) -> tuple[list[str], list[str]]:
-    """Return what prevents the whole group from being online, and the remedies.
+    """Return the sentences that say why the group is not fully online, and the remedies.
 
-    For each sentence about a single resource, fills `resource_steps` with its remedies, and `parts` with its clauses
-    (none if the resource is only waiting).
+    `resource_steps` and `parts` are output arguments. They map each sentence about a single resource to its remedies
+    and to its individual causes.
     """
     view, name = placement_state.view, group.name
     if not view.resources_of.get(group.id):

@@ -1,6 +1,6 @@
-"""Suggest the command for a group that stays down until an operator acts (design §1, promise 6).
+"""Suggest the command that recovers a group which stays down until an operator acts (design §1, promise 6).
 
-Not covered, because they have dedicated errors: unconfirmed fencing, a failed stop, and the limit on node expulsions.
+Other errors cover unconfirmed fencing, failed stops, and failover that is suspended after too many node losses.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Explain the state of a node, the groups on it, the groups that it cannot run, and the progress of its drain.
+"""Explain the state of a node, the progress of its drain, and why each group does or does not run on it.
 
-The reasons come from the same functions that the coordinator uses for its decisions. The explanation lists every group
-once. For a group that the node owns, the explanation says why, and what will happen next. For any other group, the
-explanation names the rule that excludes this node or prefers another node.
+For a group that the node owns, the explanation says why, and what will happen next. For any other group, it names the
+rule that excludes this node or prefers another one. The explanations call the same functions as the real placement
+decisions.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Describe what the coordinator would decide about a group now, and what delays a decision or a start.
+"""Describe the placement decision that is due for a group now, and what delays the decision or the group's start.
 
-This module calls the functions that make the decisions, `failover.decide` and `StartOrder`, so a description cannot
-differ from what the coordinator does. Without a coordinator, it says what a coordinator would decide.
+The descriptions call the same code as the real decisions (`failover.decide` and `StartOrder`), so the two cannot
+disagree.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Explain why and when a group was placed on its current node.
 
-A group's assignment record keeps the reasons from the moment when it was written. Many no longer apply, so they are
-reported in the past tense. The time of an event is given only if it was recorded.
+The reasons were recorded when the group was placed. They may no longer apply, so they are reported in the past tense.
 """
 
 from __future__ import annotations
@@ -93,7 +92,7 @@ def describe_down_cause(member: MemberRecord, when: Callable[[float], str]) -> s
 
 
 def _lost_at_s(view: ClusterView, current: Assignment, node: int) -> float:
-    """Return when the node was lost before the assignment; 0.0 if that is unknown. The node may be back by now."""
+    """Return when the failure of `node` that preceded the group's placement `current` occurred; 0.0 if unknown."""
     for incident in (known.record for known in view.incidents.values()):
         ended_s = incident.began_s + incident.duration_ms / 1000 + MAX_CLOCK_SKEW_S
         if incident.cause == "node_lost" and node in incident.nodes and incident.began_s <= current.at_s <= ended_s:

@@ -1,8 +1,8 @@
 """Suggest remedies to the administrator: for a down node, missing votes, an unplaceable group, or maintenance.
 
-The status, explanations and error messages all use this module, so their advice is consistent. A node that requests
-admission or sends heartbeats is running, so starting it is never suggested. With a light witness, adding a node is
-never suggested, because a third node would not vote.
+The status, explanations and error messages all use this module, so their advice is consistent. It never suggests
+starting a node that is already running. If the witness is a file or object store (a light witness), it never suggests
+adding a node, because a third node would not vote.
 """
 
 from __future__ import annotations
@@ -40,10 +40,10 @@ def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
 
 
 def runs_without_admission(view: ClusterView, node: int) -> bool:
-    """Return True if a node is running but is not an admitted member: it requests admission or sends heartbeats.
+    """Return True if a node is not a cluster member, but is running: it asks to join or sends heartbeats.
 
-    After a clean stop, only heartbeat reports newer than the stop are considered, because older ones are stale. In a
-    large cluster, the same applies after a node failure.
+    If the node stopped cleanly, heartbeats that were reported before the stop are ignored. In a large cluster, so are
+    heartbeats that were reported before a failure.
     """
     if node in view.authority.up():
         return False

@@ -1,7 +1,6 @@
 """Describe the replicas of a group: which node has the primary, and which replicas are in sync.
 
-All inputs are in the store, so every node gives the same result. The nodes report the status of their replicas, and the
-durability records say which of them must have a change before it is acknowledged.
+All inputs come from etcd, so every node gives the same result.
 """
 
 from __future__ import annotations

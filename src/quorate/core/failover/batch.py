@@ -1,9 +1,8 @@
-"""Make the decisions for many groups in one batch, in priority order.
+"""Make the placement decisions for many groups in one batch.
 
-The core group comes first, then groups of higher priority. Each decision is applied to the `PlacementState` before the
-next one is made, so that two groups never get the same capacity. Capacity that is freed by preemption is reserved for
-the preempting group. A group that waits for capacity is evaluated in every batch, before groups of lower priority. Each
-group gets at most one decision per batch.
+The group with the cluster's own resources (the core group) comes first, then the others by descending priority. Each
+decision is applied before the next one is made, so that two groups never get the same capacity. Capacity that is freed
+by preemption is reserved for the preempting group. Each group gets at most one decision per batch.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 """Place the instances of a cloned group, and move the groups that need an instance (decision 0259).
 
-An instance exists as long as it has an assignment: phase *run* starts it, and *hold* stops it. The assignment is
-deleted after the node has reported the stop, or was lost and fenced as the group requires. A new instance starts only
-while fewer than `instances` others may be active.
+Each instance has an assignment: an etcd record that tells a node to run or stop it. The assignment is deleted once the
+node has reported the stop or is fenced. A new instance starts only while fewer than the configured number may be
+active.
 
-Every transaction with assignments is guarded by the one before it. Otherwise a late transaction and a newer one could
-each start the last allowed instance (design §4 rule 14).
+Transactions that write assignments are serialized. Otherwise a delayed transaction and a newer one could each start the
+last allowed instance (design §4 rule 14).
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSp
 def decide_instances(placement_state: PlacementState, group: GroupSpec, time: DecisionTime) -> DecisionResult:
     """Decide which instances of a cloned group start or stop.
 
-    If the group has just become a cloned group, or stopped being one, everything that runs in the old mode stops first.
+    If cloning was just enabled or disabled for the group, the group first stops on all nodes.
     """
     view = placement_state.view
     assignments = [view.assignments[own].record for own in view.assigned_ids(group.id)]
@@ -141,7 +141,7 @@ class _ClonePlanner:
         return list(found.candidates)
 
     def _start(self, spare: list[Candidate]) -> None:
-        """Start instances on the best nodes; only one with anti-affinity or spread, as it affects the next choice."""
+        """Start instances on the best nodes. With anti-affinity or spread rules, start only one per call."""
         view, group = self._view, self._group
         count = 1 if group.anti_affinity_class_names or group.spread_class_names else self._free
         is_choice = len(spare) > self._free
@@ -152,7 +152,7 @@ class _ClonePlanner:
             self._made[best.node] = Decision(made, None, (best.node,))
 
     def _is_in_backoff(self, current: Assignment, *, is_needed: bool) -> bool:
-        """Return True if a failed clone instance keeps its assignment, so that its node is not chosen again yet."""
+        """Return True if a failed clone instance is in backoff, so that it must not restart on its node yet."""
         period_s = 3600 * (self._group.failover_period_h or 1)
         until_s = self._time.clamp_to_past(current.at_s) + min(period_s, failover_backoff_s(self._view, self._group))
         barred = self._state.barred.get(current.owner)
@@ -171,7 +171,7 @@ class _ClonePlanner:
         return is_kept
 
     def _stop_if_misplaced(self, current: Assignment) -> bool:
-        """Return True if a clone instance should not run on its node, and stop it unless something needs it."""
+        """Return True if a clone instance should not run on its node. If so, stop it unless it is still needed."""
         why = self._reason_to_stop(current)
         if why is None:
             return False
@@ -248,7 +248,7 @@ class _ClonePlanner:
 
 
 def instance_stop_blocker(view: ClusterView, current: Assignment, why: Reason) -> Reason | None:
-    """Return the reason that blocks stopping a clone instance for the reason `why`; None if it can stop."""
+    """Return what blocks stopping a clone instance, or None. `why` is the reason for the requested stop."""
     if instance_health(view, current.group) in {"failed", "absent"}:
         return None
     if needing := dependent_group_names(view, current.group):
@@ -266,10 +266,10 @@ _FINAL = frozenset({"node_stopping", "node_evicted_soon"})
 def move_to_required_instances(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group if a clone instance that it needs has failed or is stopping on its node.
+    """Move a group if a clone instance that it depends on has failed or is stopping on the group's node.
 
-    The group goes to a node where all these instances work. A mere restart of an instance moves nothing. If no other
-    node is better, the group stays.
+    The target must have working instances of all clones that the group needs. Without such a node, the group stays. An
+    instance that is only restarting causes no move.
     """
     view = placement_state.view
     why = instance_obstacle(view, group, current.owner) if is_desired_online(view.intent(group.id)) else None

@@ -1,10 +1,9 @@
-"""Record a cold start: who formed the cluster, when, and which nodes may come back (behaviours 03 §12).
+"""Record a cold start: when the cluster was formed, and which nodes may come back (behaviours 03 §12).
 
-Groups use this record to wait for their usual nodes, instead of all starting on the first one.
+Groups use this record to wait for their usual nodes, instead of all starting on the first node that boots.
 
-The node that forms the cluster writes the coordinator record and its own member record in one transaction (rule 13). A
-takeover does not change the new coordinator's member record. So the two records have the same revision only after a
-node has formed the cluster.
+A node that forms the cluster records itself as member and as coordinator (leader) in one transaction (rule 13). So a
+cold start is recognized by these two records having the same etcd revision.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Move groups off a node together if they must be colocated (`affinity_enforced`).
 
-Such groups are *companions*. The constraint lets none of them leave first, so after a failure the coordinator moves all
-of them in one transaction.
+The constraint forbids moving any of these groups alone, so after a failure all of them move in one transaction.
 """
 
 from __future__ import annotations
@@ -37,8 +36,8 @@ def move_with_colocated_groups(
 ) -> DecisionResult | None:
     """Call `leave` to decide on moving a group, and add moves for the groups that must be colocated with it.
 
-    A group that still works (`is_down` is False) goes to no node that is worse for a colocated group, which would
-    otherwise pull it back.
+    If the group still works (`is_down` is False), nodes that are worse for any of the colocated groups are excluded.
+    Otherwise the groups would move back.
     """
     view, bound = state.view, _bound_groups(state, group, current.owner)
     if not bound:
@@ -65,7 +64,7 @@ def move_with_colocated_groups(
 
 
 def _bound_groups(state: PlacementState, group: GroupSpec, owner: int) -> list[GroupSpec]:
-    """Return all groups that must move with `group`, with `affinity_enforced` off; empty if one cannot move."""
+    """Return copies, without `affinity_enforced`, of the groups that must move with `group`; [] if any cannot move."""
     if not group.affinity_enforced:
         return []
     view, found = state.view, [group]

@@ -1,12 +1,12 @@
 """Decide where one group runs next, or what it must wait for (behaviours 03 §8 to §12).
 
-A running group changes its owner with two assignments, so that it is never active on two nodes. The assignment *stop*
-tells the old owner to stop the group. The assignment *run* then gives it to the new owner. The coordinator writes *run*
-only after the old owner has reported the stop under the number of the *stop* assignment, because an older report could
-predate a start.
+A decision is written to etcd as a numbered *assignment*. A running group moves in two steps, so that it is never active
+on two nodes. A *stop* assignment tells the old owner to stop the group. A *run* assignment gives the group to the new
+owner, but only after the old owner has confirmed that very *stop* assignment. No confirmation is needed if the old
+owner is down and sufficiently fenced.
 
-No such report is needed if the old owner is down and fenced as the group requires. Every assignment names the
-incarnation for which it is meant, so a node that comes back does not act on an old one (design §4 rule 14).
+An assignment is valid only for one membership session (incarnation) of its node, so a node that rejoins does not act on
+an old assignment (design §4 rule 14).
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ from quorate.model.resources.workload import (
 
 
 def decide_group(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> DecisionResult:
-    """Return the next assignment of a group, or the reasons why the group must wait."""
+    """Return a group's next assignment (its owner, and whether it runs there), or why the group must wait."""
     if is_clone_instance(group.id):
         return NO_CHANGE  # the decision about the stored group covers all its instances
     if group.is_cloned or placement_state.view.instances.get(group.id):
@@ -144,10 +144,10 @@ def _decide_placed_group(
 def _follow_others(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group whose placement depends on other groups, if those have moved.
+    """Move a group to follow the groups that it is colocated with, or the replicas that it reads from.
 
-    Either its colocated groups have left its node, or it serves reads and its node has no replica or now has the
-    primary. If the group cannot move, it keeps running, and the result says why.
+    A group that reads from replicas moves if its node has no replica, or now has the primary. A group that cannot move
+    keeps running.
     """
     reads = reads_replicas(placement_state.view, group)
     if not (group.affinity_enforced or reads) or group.locked_from_moving:
@@ -326,9 +326,9 @@ def _fail_over(
 def _move_to_adopted_data(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group to the node whose existing data an administrator chose to adopt, once that node is ready.
+    """Move a group to the node whose data an administrator has declared authoritative, once that node is ready.
 
-    Return None if no adoption affects the group.
+    Return None if no such declaration affects the group.
     """
     spec = replicated_resource(placement_state.view, group.id)
     known = placement_state.view.replication.get(spec.id) if spec is not None else None

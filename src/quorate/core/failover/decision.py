@@ -1,4 +1,4 @@
-"""Define the result of a decision about a group, and the functions that build the group's next assignment."""
+"""Define the result of a placement decision, and build assignments: the records that give a group to a node."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from quorate.model.resources.workload import Assignment, AssignmentPhase, GroupM
 
 
 class PrimaryChange(LocalValue):
-    """The record of a replicated resource that must be written together with the assignment of its new primary."""
+    """A resource's updated replication record, to be written in the transaction that appoints its new primary."""
 
     resource: str
     record: ReplicationRecord
@@ -47,7 +47,7 @@ NO_CHANGE = DecisionResult()
 
 
 def incarnation_of(view: ClusterView, node: int) -> str:
-    """Return the current incarnation of a node; an empty string if the node has never been admitted."""
+    """Return a node's incarnation (the id of its membership session); "" if the node has never joined."""
     known = view.authority.members.get(node)
     return known.record.incarnation if known else ""
 
@@ -68,11 +68,10 @@ def first_assignment(
     *,
     phase: AssignmentPhase = "run",
 ) -> Assignment:
-    """Return the first assignment of a group.
+    """Return the first assignment of a group: the record that gives the group to the node `owner`.
 
-    Assignment numbers increase, and nodes reject a lower number than they have seen. A deleted group can be restored
-    while nodes still remember its last number. So the first number comes from the store revision, which is higher than
-    the numbers of all previous assignments.
+    Nodes reject an assignment whose number is lower than one that they have seen, even if the group was deleted and
+    restored since. So the first number is taken from the etcd revision, which exceeds all earlier numbers.
     """
     return Assignment(
         group=group.id,

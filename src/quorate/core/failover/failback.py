@@ -1,7 +1,7 @@
 """Decide when a group fails back to a preferred owner, or returns after a drain (behaviours 03 §9).
 
-A failback interrupts a healthy group. So it is opt-in, can be limited to a time window, and can wait until the node has
-been stable.
+A failback interrupts a healthy group. So failback is opt-in, can be limited to a time window, and can wait until the
+target node has been up for some time.
 """
 
 from __future__ import annotations
@@ -56,8 +56,8 @@ def decide_failback(
 def failback_obstacles(view: ClusterView, group: GroupSpec, current: Assignment) -> tuple[Reason, ...]:
     """Return the reasons that block a group's failback to more preferred owners; empty if there are none.
 
-    A manual move, or a failure on such a node, blocks the failback until that node has restarted. Otherwise the
-    failback would undo the move, or repeat the failure.
+    Failback to a node is blocked if the group was moved manually, or has failed on that node. The block ends when that
+    node restarts.
     """
     if group.auto_failback_type != 1 or group.locked_from_moving:
         return ()
@@ -103,7 +103,10 @@ def _fail_back_to(
 def _after_drain(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> tuple[DecisionResult | None, Reason | None]:
-    """Return (move back to the drained node, None), (None, what blocks it), or (None, None) if none is due."""
+    """Decide whether a group returns to the node from which it was drained.
+
+    Return (the move, None), (None, the obstacle), or (None, None) if no return is due.
+    """
     home = current.drained_from
     if not home or home == current.owner or not placement_state.view.node_intent(home).failback_after_drain:
         return None, None

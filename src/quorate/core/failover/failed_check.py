@@ -1,7 +1,7 @@
 """Move a group off a node that fails a node check, such as a ping to the gateway (decision 0252).
 
-The group only moves to a node that has passed the check *after* it saw the failed result. So if all nodes lose their
-gateway, nothing moves, although they notice the loss at different times. No clocks are compared.
+The target node must have passed the check *after* learning that the owner failed it. So if all nodes lose their
+gateway, nothing moves, even if they notice the loss at different times.
 """
 
 from __future__ import annotations

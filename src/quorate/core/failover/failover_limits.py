@@ -1,7 +1,6 @@
-"""Enforce a group's failover limit, which keeps it from flapping between nodes (behaviours 03 §8.4).
+"""Enforce a group's failover limit, which keeps the group from flapping between nodes (behaviours 03 §8.4).
 
-A user who starts a group clears its earlier failures and failovers. The coordinator, explanations and waiting commands
-all use this module, so that none of them acts on a cleared failure.
+Starting a group manually resets its failure and failover counts. The functions here ignore all earlier failures.
 """
 
 from __future__ import annotations
@@ -48,7 +47,7 @@ def recent_failovers(view: ClusterView, group: GroupSpec, current: Assignment, t
 def next_failover_at_s(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> float:
     """Return the wall-clock time from which the group may fail over again; infinity if its settings forbid it.
 
-    Beyond the limit, failovers use the same backoff as late retries (decision 0271).
+    Once the failover limit is reached, each further failover waits for a growing backoff (decision 0271).
     """
     recent, limit = recent_failovers(view, group, current, time), failover_limit(view, group)
     if len(recent) < limit:
@@ -60,10 +59,10 @@ def next_failover_at_s(view: ClusterView, group: GroupSpec, current: Assignment,
 
 
 def failover_backoff_s(view: ClusterView, group: GroupSpec, before: int = MAX_BACKOFF_STEPS) -> float:
-    """Return the backoff after `before` failovers beyond the limit, in seconds. The default gives the maximum.
+    """Return the backoff in seconds for a group that has exceeded its failover limit by `before` failovers.
 
-    It is infinite if a critical resource allows no late retries. It is at least `FIRST_RETRY_DELAY_S`, so that a short
-    retry period cannot make a group flap.
+    The default for `before` gives the longest backoff. The result is at least `FIRST_RETRY_DELAY_S`, to prevent
+    flapping. It is infinite if a critical resource is configured never to be retried.
     """
     critical = [spec for spec in view.resources_of.get(group.id, {}).values() if spec.critical]
     pauses_s = (
@@ -73,5 +72,5 @@ def failover_backoff_s(view: ClusterView, group: GroupSpec, before: int = MAX_BA
 
 
 def failed_node_retry_at_s(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> float:
-    """Return the wall-clock time from which a failed node check may move the group to a node where it failed."""
+    """Return the wall-clock time from which the group may again be moved to a node on which it has failed."""
     return time.clamp_to_past(current.at_s) + failover_backoff_s(view, group)

@@ -1,6 +1,6 @@
 """Decide whether to reset a node because I/O to the shared disk of one of its groups hangs (decision 0284).
 
-The writes that are queued in its kernel can still reach the disk. So the group can start elsewhere only after a reset.
+Writes that are queued in the node's kernel can still reach the disk, so the group cannot fail over without a reset.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def may_reset_node(view: ClusterView, node: int, group: str, wall_s: float) -> b
 
 
 def _hangs_elsewhere(view: ClusterView, node: int) -> bool:
-    """Return True if a disk also hangs on another node. A reset cannot help then, and several would lose quorum."""
+    """Return True if disk I/O also hangs on another node. Resets would then not help, and could cost the quorum."""
     others = (known.record for known in view.assignments.values() if known.record.owner != node)
     statuses = (view.group_status(now) for now in others if view.owner_is_up(now))
     return any(one.flags.disk_hangs for status in statuses if status is not None for one in status.resources.values())

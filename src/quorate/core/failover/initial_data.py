@@ -1,6 +1,6 @@
 """Choose the node from which a new replicated resource gets its initial data (decision 0213).
 
-This data overwrites that of all other nodes, so every possible owner must first report whether it has any.
+The chosen node's data overwrites all other copies. So every possible owner must first report whether it has data.
 """
 
 from __future__ import annotations

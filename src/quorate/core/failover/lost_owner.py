@@ -1,7 +1,7 @@
-"""Fail over a group whose owner was lost or came back as a new incarnation (behaviours 03 §8.5 and §12).
+"""Fail over a group whose owner was lost, or has left and rejoined the cluster (behaviours 03 §8.5 and §12).
 
-`decide` calls this module only after the lost owner is fenced as the group requires. The group therefore needs no
-*stop* assignment, and can go directly to a new owner.
+This module is called only after the lost owner is fenced as the group requires. So the group can go directly to a new
+owner, without being stopped first.
 """
 
 from __future__ import annotations

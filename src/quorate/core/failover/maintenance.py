@@ -1,6 +1,6 @@
-"""Look up the maintenance mode that applies to a group, and so blocks automatic starts, stops and moves.
+"""Look up the maintenance mode that applies to a group. It blocks automatic starts, stops and moves.
 
-It can be set for the group, its owner, or the whole cluster, and is looked up in this order. Expired ones are ignored.
+The group is checked first, then its owner, then the cluster. Expired maintenance is ignored.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Decide on requested moves (behaviours 03 §10), their rollback, and moves off unsuitable owners.
+"""Decide on requested moves, on their rollback, and on moves off nodes that cannot run a group (behaviours 03 §10).
 
-A requested move is started, refused with a reason, queued or cancelled. It does not count toward the failover limit,
-and changes no settings of the group.
+A requested move is started, refused with a reason, queued or canceled. It does not count toward the failover limit, and
+changes no settings of the group.
 """
 
 from __future__ import annotations
@@ -97,8 +97,8 @@ def move_off_unsuitable_owner(
 ) -> DecisionResult | None:
     """Move a stopped group if its owner lacks a systemd unit or resource type, or is not a possible owner.
 
-    A group gets its owner before it has resources. An unsuitable owner never starts it, so no failure would move it.
-    The move does not count as a failover.
+    This can happen because a group gets its owner before it has resources. Such an owner never tries to start the
+    group, so no failover would occur. The move does not count as a failover.
     """
     view = placement_state.view
     status = view.group_status(current)
@@ -136,7 +136,7 @@ def cancel_move(
 def roll_back_failed_move(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Roll back a move that allows it, if the group failed to come online on the target node; otherwise None."""
+    """Return a group to its previous node if it failed to start after a move that allows rollback; else None."""
     home = current.returns_to
     why = _failed_start(placement_state.view, current) if home and home != current.owner else None
     if why is None or placement_violation(placement_state, group, home) is not None:
@@ -149,9 +149,9 @@ def roll_back_failed_move(
 
 
 def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
-    """Return the definite failure of the group's start on its owner; None if it is online, or still may be.
+    """Return why the group's start on its owner has finally failed; None if it has succeeded or still may.
 
-    This includes failures that cause no failover, such as that of a resource on probation.
+    This includes failures that cause no failover, such as that of a resource whose new configuration has never worked.
     """
     status, intent = view.group_status(current), view.intent(current.group)
     if (why := requested_failover_reason(status, intent)) is not None:
@@ -170,8 +170,7 @@ def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
 def finish_successful_move(current: Assignment) -> DecisionResult:
     """Finish a successful move, so that later failures do not return the group to its previous node.
 
-    Failed starts while searching for a working node interrupted no service, so they do not count toward the failover
-    limit.
+    Failovers that were caused by failed starts are removed from the failover count: they interrupted no service.
     """
     failovers = tuple(at for at in current.failovers if at not in current.failed_starts)
     return assignment_result(replace(current, returns_to=0, failovers=failovers, failed_starts=()), current.owner)

@@ -1,8 +1,8 @@
 """Put groups on hold, release them, and preempt groups of lower priority (behaviours 03 §8.2, §11).
 
-A group is on hold if a setting forbids its start, if no node has capacity, or if anti-affinity excludes every node.
-Every hold has a reason. A hold caused by a setting ends when a user starts the group. A hold caused by other groups
-ends as soon as a node can take the group. The owner stops all resources of a group on hold.
+A group on hold should be online, but is kept stopped. If a setting forbids its automatic start, the hold ends when a
+user starts the group. If a lack of capacity or anti-affinity is the cause, the hold ends as soon as a node can take the
+group.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ def hold_or_preempt(
     why: tuple[Reason, ...],
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Put a group that no node can take on hold, and preempt groups of lower priority to make room for it."""
+    """Keep a group stopped (on hold) because no node can take it, and preempt lower-priority groups to make room."""
     made_room, room_on_node = _preempt(placement_state, group, decision_time)
     _, against = choose_node(
         placement_state, group, "failover", owner=current.owner, without=frozenset({current.owner})

@@ -1,4 +1,4 @@
-"""Decide which OCF agents a node probes for leftover resources, and which it may stop (decision 0208)."""
+"""Decide which OCF resources a node probes as possible orphans, and which of them it may stop (decision 0208)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ DISK_OCF_AGENTS: Final = frozenset(
 
 
 def disk_resources(view: ClusterView) -> frozenset[str]:
-    """Return the resources whose files can vanish from a node when its lease expires."""
+    """Return the ids of the resources that provide storage, which a node may unmount when its lease expires."""
     return frozenset(
         own
         for own, known in view.stored_resources.items()
@@ -32,19 +32,19 @@ def disk_resources(view: ClusterView) -> frozenset[str]:
 
 
 def may_use_disk(view: ClusterView, group: str) -> bool:
-    """Return True if a disk resource could be removed while the group's OCF agents still use its files.
+    """Return True if a disk resource could be stopped while the group's OCF agents still use its files.
 
-    An agent can use the files of any group, but only agents of the same group stop in dependency order.
+    Only disks that are OCF resources of the same group are safe, because these stop in dependency order.
     """
     agents = {own for own, spec in view.resources_of.get(group, {}).items() if is_ocf_agent_type(spec.type)}
     return not disk_resources(view) <= agents
 
 
 def resources_to_probe(view: ClusterView, node: int, started: Sequence[str], wall_s: float) -> dict[str, bool]:
-    """Map each OCF resource that should not run on `node` to whether the node may stop it if it does.
+    """Return the OCF resources that should not run on `node`, each mapped to True if the node may stop it.
 
-    `started` are the resources that the node has started and never stopped, including deleted ones. Only these may be
-    stopped, and they come first. Any other was started outside the cluster, perhaps on purpose.
+    The node may stop only the resources in `started`: those that it has started and never stopped. Any other resource
+    was started outside the cluster, perhaps on purpose.
     """
     agents = (resource for resource, known in view.stored_resources.items() if is_ocf_agent_type(known.record.type))
     found: dict[str, bool] = {}

@@ -1,12 +1,11 @@
 """Choose the node whose replica is promoted to primary (decision 0202).
 
-A group with a replicated resource never goes directly from one owner to another, because the new owner's replica may
-lack acknowledged changes. It first gets an assignment of the phase *choose*, under which nothing of the group runs. The
-replicas then report their positions under the number of this assignment. `core.replication.primary_election` says when
-there are enough reports, and which replica has every change.
+A group with a replicated resource never moves directly, because the target's replica may lack acknowledged changes. The
+group first stays stopped (phase *choose*) while the replicas report their replication positions.
+`core.replication.primary_election` decides when there are enough reports, and which replica has every change.
 
-If reports stay missing, an operator can continue without them (`GroupIntent.accepted_loss`). The resource property
-`acceptable_loss` decides that in advance.
+If reports stay missing, an operator can accept data loss and continue (`GroupIntent.accepted_loss`). The resource
+property `acceptable_loss` gives this consent in advance.
 """
 
 from __future__ import annotations
@@ -50,10 +49,10 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason, Reso
 def insert_primary_election(
     view: ClusterView, group: GroupSpec, current: Assignment, result: DecisionResult
 ) -> DecisionResult:
-    """Turn a replicated group's change of owner into a primary election (assignment phase *choose*).
+    """Rewrite `result` so that a replicated group elects a primary before it starts on a new owner.
 
-    An election is also held when a hold ends, because the owner of a held group need not have been the primary, and if
-    the owner has lost its data.
+    An election also precedes a start on the same owner if the group was on hold (kept stopped), or if the owner has
+    lost its data.
     """
     spec = replicated_resource(view, group.id)
     if spec is None or spec.id not in view.replication:
@@ -95,7 +94,7 @@ def move_off_never_primary_node(
 ) -> DecisionResult | None:
     """Move a group off a node that is configured as `never_primary`, as soon as another node can take it.
 
-    A group gets there before it has resources, or because only this node had every change.
+    The group can be on such a node because it was placed while empty, or because only that node had every change.
     """
     view = placement_state.view
     spec = replicated_resource(view, group.id)
@@ -181,11 +180,11 @@ def _with_newest_replica(
 
 
 def _accepted_loss(view: ClusterView, spec: ResourceSpec, current: Assignment) -> Reason | None:
-    """Return who or what has accepted data loss; None if the group must wait for the missing replicas.
+    """Return the operator decision or setting that accepts data loss; None if the group must wait for replicas.
 
-    An operator's decision holds only if each previous primary is confirmed stopped. A primary that is only paused could
-    acknowledge more changes when it resumes, and the operator has not accepted their loss. The setting
-    `acceptable_loss` covers those changes too, so it needs no stronger fencing than the group requires anyway.
+    An operator's decision counts only if every previous primary is confirmed stopped. A primary that is only paused
+    could resume and acknowledge more changes, whose loss the operator has not accepted. The setting `acceptable_loss`
+    covers such changes too, so it needs no confirmation.
     """
     if spec.acceptable_loss == "any":
         return Reason(code="loss_acceptable", subject=spec.name)

@@ -79,9 +79,9 @@ def report_deadline_s(
 
 
 def is_awaiting_standbys(view: ClusterView, found: ReplicaReports, cause: str) -> bool:
-    """Return True if a primary election still lacks the position of a healthy standby.
+    """Return True if a healthy standby has not yet reported its position for a primary election.
 
-    In a switchover, this includes the previous primary. Otherwise the new one would start without this standby.
+    In a switchover, the previous primary counts as a standby, so that the new primary does not start without it.
     """
     members = {node for one in found.record.durability[-1:] for node in one.setting.members}
     members |= {one.primary for one in found.record.durability[-1:] if cause in {"moved", "drained", "failback"}}
@@ -117,7 +117,7 @@ def primary_data_loss_reason(view: ClusterView, current: Assignment) -> Reason |
 
 
 def replica_statuses(view: ClusterView, resource: str) -> dict[int, ReplicaStatus]:
-    """Return the replica statuses of all nodes that are up, each from its current incarnation."""
+    """Return the replica status of each node that is up, ignoring reports from before the node last joined."""
     up = view.authority.up()
     return {
         node: known.record

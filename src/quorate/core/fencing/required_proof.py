@@ -1,9 +1,8 @@
 """Decide whether a lost owner is fenced well enough for its groups to start elsewhere (design §4).
 
-A node's member record names the *proof*: the evidence that it has stopped, such as an expired lease, a watchdog reset
-or a fence device. A group may require stronger evidence. It then keeps its lost owner until the record has that, or
-until the node is back in a new incarnation. A node is admitted only after all resources of its previous incarnation
-have stopped (rule 13).
+A *proof* is the evidence that a node has stopped: an expired lease, a watchdog reset, or fencing. Each group requires a
+minimum level of proof. A group does not fail over until its lost owner has reached this level, or has rejoined the
+cluster. Rejoining is enough, because a node must stop all its resources first (rule 13).
 """
 
 from __future__ import annotations
@@ -46,7 +45,7 @@ def meets_proof_level(proof: StopProof, level: ProofLevel) -> bool:
 
 
 def resource_proof_level(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
-    """Return the proof level that a resource requires. For a systemd unit, it depends on the nodes' reports."""
+    """Return the evidence (lease expiry, watchdog or fencing) needed before a resource may leave a lost node."""
     if _is_on_replicated_disk(view, spec):
         return "lease"  # each node writes to a separate disk (decision 0267)
     return "watchdog" if spec.required_proof == "lease" and clean_stop_reason(view, spec) else spec.required_proof
@@ -68,7 +67,7 @@ def required_proof_level(view: ClusterView, group: str) -> ProofLevel:
 
 
 def fencing_shortfall(view: ClusterView, group: str) -> FencingShortfall | None:
-    """Return the shortfall if the group's owner is down but not yet fenced as the group requires; else None."""
+    """Return the actual and required evidence if the group's owner is down but not sufficiently fenced; else None."""
     known = view.assignments.get(group)
     if known is None or group not in view.groups:
         return None
@@ -84,9 +83,7 @@ def fencing_shortfall(view: ClusterView, group: str) -> FencingShortfall | None:
 def unfenced_primaries(view: ClusterView, group: str) -> tuple[FencingShortfall, ...]:
     """Return the lost former primaries of the group that must be fenced before data loss can be accepted.
 
-    A primary without standbys acknowledges changes alone. If it was only paused, it does so again when it resumes, and
-    no other replica can prevent that. So an expired lease is not enough. The group's owner need not be the primary,
-    because a group on hold can get another owner.
+    An expired lease is not enough: a paused primary without standbys could resume and acknowledge more changes.
     """
     found = (view.replication.get(resource) for resource in view.resources_of.get(group, {}))
     nodes = {one.primary for known in found if known is not None for one in known.record.durability}
@@ -99,9 +96,9 @@ def unfenced_primaries(view: ClusterView, group: str) -> tuple[FencingShortfall,
 
 
 def groups_needing_fencing(view: ClusterView, node: int) -> tuple[str, ...]:
-    """Return the ids of the groups that would benefit from fencing the lost `node`.
+    """Return the ids of the groups that need the lost `node` to be fenced.
 
-    They either wait for that, or had a primary on the node, so that data loss cannot be accepted before.
+    A group needs that to fail over, or, if its primary was on `node`, before an operator can accept data loss.
     """
     previous = {group for group in view.groups if any(one.node == node for one in unfenced_primaries(view, group))}
     return tuple(sorted(previous.union(groups_awaiting_fencing(view, node))))

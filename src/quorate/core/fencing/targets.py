@@ -1,8 +1,8 @@
 """Decide which nodes must be fenced, which node calls the fence agents, and with which devices in which order.
 
-A node is fenced only after the suspicion that it is down was committed to its member record (design §4 rule 10,
-decision 0061). The node that wrote the suspicion calls the fence agents (`node.tasks.fencing`), and so does the
-coordinator, in case that node is lost. Fencing a node twice does no harm.
+A node is fenced only after another node has marked it in etcd as suspected to be down (design §4 rule 10, decision
+0061). Both that other node and the coordinator (the leader node) call the fence agents (`node.tasks.fencing`), in case
+one of them fails. Fencing a node twice does no harm.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ FenceLevel = tuple[FenceDevice, ...]
 
 
 class FenceTarget(LocalValue):
-    """A node that must be fenced, with its incarnation and the id of the record that suspects it to be down."""
+    """A node that must be fenced, with the ids of its membership session and of the suspicion against it."""
 
     node: int
     incarnation: str
@@ -74,11 +74,10 @@ def _is_back(view: ClusterView, record: MemberRecord) -> bool:
 
 
 def fencing_delay_s(view: ClusterView, target: FenceTarget, timings: Timings) -> float:
-    """Return how long a node must have been suspected before a fence agent is called, in seconds.
+    """Return how many seconds a node must have been suspected to be down before it is fenced.
 
-    If only its heartbeats are blocked, the node is alive and clears the suspicion through etcd. It gets two commit
-    timeouts for that. A node whose heartbeats have long been blocked gets one lease duration. After that, it has
-    cleared the suspicion, or runs nothing.
+    The delay lets a live node show through etcd that it is up. It is normally two etcd commit timeouts. If the node's
+    heartbeats are known to be blocked, it is one lease duration.
     """
     if not target.suspicion:
         return 0.0
@@ -95,9 +94,9 @@ def fence_action(level: FenceLevel, device: FenceDevice) -> FenceAction:
 
 
 def is_still_target(view: ClusterView, target: FenceTarget) -> bool:
-    """Return True if the target must still be fenced: it is still suspected, or down with groups waiting for it.
+    """Return True if the target is still suspected to be down, or is down and groups wait for its fencing.
 
-    A node that is down and asks to join again is no longer a target.
+    A node that is down and asks to join again needs no fencing.
     """
     node = target.node
     known = view.authority.members.get(node)
@@ -149,7 +148,7 @@ def fence_attempt_transaction(
 def agent_parameters(
     device: FenceDevice, secrets: Mapping[str, str], node: int, name: str, action: str
 ) -> dict[str, str]:
-    """Return the parameters for a fence agent. Older fence agents call the plug `port`."""
+    """Return the parameters for a fence agent. The plug is passed as both `plug` and, for older agents, `port`."""
     plug = device.plugs.get(str(node), "")
     named = {"plug": plug, "port": plug, "nodename": name} if plug else {}
     return {**device.parameters, **secrets, **named, "action": action}

@@ -1,11 +1,10 @@
-"""Decide when the watchdog of a lost node has certainly reset it (design §4 rule 7, decision 0066).
+"""Decide when the watchdog of a lost node has certainly reset that node (design §4 rule 7, decision 0066).
 
-A sentinel feeds its watchdog only while its lease is valid or after all resources have stopped. So if resources still
-run on a node that was declared down because its lease expired, its watchdog is no longer fed. One timeout later, on the
-coordinator's clock, the watchdog has reset the node. The coordinator then records that in the node's member record
-(`proof`), which releases the groups that require watchdog fencing.
+A node stops feeding its watchdog if its lease has expired and resources still run. So one watchdog timeout after the
+node was declared down, it has either stopped its resources or been reset. The coordinator (the leader node) then
+records this in etcd, which lets the groups that require watchdog fencing fail over.
 
-Each node reports its watchdog timeout for its current incarnation. A new coordinator restarts the timer.
+If the coordinator changes, the new one restarts the timer.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ Transaction = tuple[tuple[Guard, ...], tuple[Put, ...]]
 
 
 def watchdog_timeout_s(view: ClusterView, node: int, incarnation: str) -> float:
-    """Return the node's watchdog timeout in `incarnation`, in seconds; 0.0 if no watchdog was armed."""
+    """Return the node's watchdog timeout in seconds during the given membership session; 0.0 if none was armed."""
     known = view.watchdogs.get(node)
     return known.record.timeout_s if known is not None and known.record.incarnation == incarnation else 0.0
 

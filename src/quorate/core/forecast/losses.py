@@ -1,10 +1,10 @@
 """Predict what would happen if a node, a site or the quorum resource were lost.
 
-The lost nodes are declared down in a copy of the cache, each with the strongest automatic evidence that it has stopped:
-fencing, watchdog or lease expiry. If the coordinator is lost, another node takes over its role.
+The lost nodes are marked as down in a copy of the cluster state. Each is assumed to be stopped by the strongest
+automatic method that it has: a fence device, a watchdog or lease expiry.
 
-Without quorum no node can decide, so the groups of lost nodes do not restart. The groups on other nodes keep running
-only if those nodes can still renew their leases.
+If quorum is lost, no group fails over. Groups on the surviving nodes then keep running only if these nodes can still
+renew their leases.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ def predict_loss(
 
 
 def _net_steps(before: ClusterView, after: ClusterView, found: Prediction) -> Iterator[ForecastStep]:
-    """Yield one step per group, from its first to its last node, merging any intermediate steps."""
+    """Yield one forecast step per group, which summarizes the net effect of all that group's steps."""
     steps: dict[str, list[ForecastStep]] = {}
     for step in found.steps:
         if not step.anyway:

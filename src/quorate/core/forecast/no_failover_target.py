@@ -1,11 +1,8 @@
 """Find the groups that no other node could take if their node were lost, for the cluster status.
 
-The result is the same as that of `quorate what-if`, because both use `losses`. In a large cluster, forecasts for all
-nodes would take too long, so each group is checked in isolation. That search ignores that several groups may compete
-for the same capacity, or that moves of other groups may free some.
-
-The search checks groups of higher priority first, and tries less loaded nodes first. Groups of one owner with the same
-requirements are checked only once. Groups that must be colocated are assumed to move together.
+In a small cluster, the loss of each node is fully simulated, as for `quorate what-if`. In a large cluster that would
+take too long, so each group is checked in isolation. This approximation ignores that groups may compete for the same
+capacity, or that other moves may free capacity. Groups of higher priority are checked first.
 """
 
 from __future__ import annotations

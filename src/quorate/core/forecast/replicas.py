@@ -1,4 +1,4 @@
-"""Predict the replicas' reports during the selection of a new primary, and what would delay the failover."""
+"""Predict the positions that replicas would report in a primary election, and what would delay the failover."""
 
 from __future__ import annotations
 
@@ -16,11 +16,10 @@ from quorate.model.resources.workload import Assignment, Reason
 
 
 def predicted_replica_statuses(view: ClusterView, assignment: Assignment) -> Iterator[tuple[str, Value]]:
-    """Yield the store key and predicted status of each replica, for a group that is selecting a new primary.
+    """Yield the store key and predicted status of each intact replica on a live node, for a primary election.
 
-    Every intact replica on a live node reports. Synchronous standbys have all changes (decision 0202); after a clean
-    stop of the primary, all standbys do. A replica that lags far behind is expected to have fewer, unless it is the
-    only one.
+    Synchronous standbys are assumed to have all changes (decision 0202). After a clean stop of the primary, all
+    standbys are. Replicas that lag far behind are assumed to lack changes, unless all of them lag.
     """
     spec = replicated_resource(view, assignment.group)
     known = view.replication.get(spec.id) if spec is not None else None

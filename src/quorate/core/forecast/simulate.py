@@ -1,8 +1,7 @@
-"""Predict the effects of a change, by running the coordinator's decisions on a modified copy of the cache.
+"""Predict the effects of a change, by running the real placement logic on a copy of the cluster state (design §5).
 
-Design §5 says why this is possible. Decisions are made in batches, as the coordinator makes them, and written to the
-copy. Every live owner executes them instantly (`simulate_owner`). A node that is stopping leaves when no group has to
-move off it any more. This repeats until nothing changes.
+Each round makes a batch of placement decisions, and every live owner executes them instantly (`simulate_owner`). The
+rounds repeat until nothing changes.
 
 No time passes in a prediction. So a group that waits for a time window, a delay or an operator still waits at the end.
 Steps that would also happen without the change have `anyway` set.
@@ -93,7 +92,7 @@ class ForecastBaseline(LocalValue):
 
 
 def predict_baseline(current_view: ClusterView, decision_time: DecisionTime) -> ForecastBaseline:
-    """Forecast the unchanged cluster, so that the effects of a change can be told apart from it."""
+    """Predict what the cluster would do without any change, as the baseline for other predictions."""
     steps = _Simulation(current_view.copy_with_writes(()), decision_time).run(leads=True).steps
     return ForecastBaseline(
         frozenset((step.group, step.what, step.source, step.target) for step in steps),
@@ -216,7 +215,7 @@ class _Simulation:
         self._write(records)
 
     def _admit_needed_nodes(self) -> bool:
-        """Admit the quarantined nodes that are now needed. Return True if there were any."""
+        """Simulate admitting the quarantined nodes that the cluster now needs. Return True if there were any."""
         view, wall_s = self.view, self.decision_time.wall_s
         records: list[tuple[str, Value | None]] = []
         for node in quarantined_joining_nodes(view, wall_s):

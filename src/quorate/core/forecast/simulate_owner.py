@@ -1,8 +1,7 @@
-"""Predict what an owner does after a new assignment, by running the owner's code (`group_run`) to completion.
+"""Predict which resources a group's owner will stop and start, by simulating it with the `group_run` code.
 
-The simulated resource hosts respond instantly and never fail. The simulated owner continues from the last status of its
-current incarnation, like a restarted daemon. It waits for a restart of a resource, but not for a late retry. Resources
-that are starting or stopping are expected to succeed.
+The simulation begins with the status that the owner last reported. Every start and stop succeeds instantly. Scheduled
+restarts of failed resources are simulated, but the retries after the last restart are not.
 """
 
 from __future__ import annotations

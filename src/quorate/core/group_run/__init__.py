@@ -1,8 +1,7 @@
-"""Run one group on its owner: start and stop its resources in dependency order, restart them, or give up.
+"""Run one group on its owner: start and stop its resources in dependency order, and handle their failures.
 
-The rules are those of behaviours 03 §1, §3, §6 and §7. `run` decides the next commands for a group. `order` says which
-resources may start and stop now, and `restart_policy` says what follows a failure. `commands` defines the commands for
-resource hosts, and `resource_run` keeps the state of one resource.
+The rules are in behaviours 03 §1, §3, §6 and §7. The entry point is `run.GroupController`. It returns commands for the
+resource hosts, which are the processes that run the resource agents.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Define the commands that the owner of a group sends to the resource hosts."""
+"""Define the commands that a group's owner sends to the processes that run its resources (resource hosts)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 class BringOnline(LocalValue):
-    """Command: start the resource. `token` is the group's assignment number, used as a fencing token."""
+    """Command: start the resource. `token` is the fencing token for this start."""
 
     spec: ResourceSpec
     token: int

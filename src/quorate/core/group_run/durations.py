@@ -48,9 +48,9 @@ def estimate_downtime_ms(
     stopped: Sequence[str],
     started: Sequence[str],
 ) -> int:
-    """Return a group's downtime if these resources stop and start as fast as last time; 0 if unknown.
+    """Estimate a group's downtime from the last stop and start durations of its resources; 0 if unknown.
 
-    The resources are in the order in which they stop and start. Independent resources stop and start concurrently.
+    `stopped` must be in stop order, and `started` in start order. Independent resources stop and start concurrently.
     """
     if not stopped or not started or not {*stopped, *started} <= members.keys() & durations.keys():
         return 0

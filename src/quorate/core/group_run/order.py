@@ -1,8 +1,7 @@
-"""Decide which resources may start or stop now, and whose failure fails the group (behaviours 03 §3.2).
+"""Decide which resources may start or stop now, and which failures affect the group (behaviours 03 §3.2).
 
-A dependency expression is an AND of OR-clauses. A clause is satisfied if one of its resources is online and may stay
-online. A `ResourceOrder` is created for each reconciliation pass of a group and memoizes its results, which the
-commands of that pass do not change.
+A resource's dependencies are an AND of OR-clauses. A clause is satisfied if one of its resources is online and may stay
+online. `ResourceOrder` caches its results, so create a new one for each reconciliation pass.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from quorate.model.resources.workload import FAILED_STATES, STOPPED_STATES, Reso
 
 
 class ResourceOrder:
-    """Evaluates a group's dependency graph: which resources may start or stop, and which failures affect it."""
+    """Evaluates a group's dependencies: which resources may start or stop, and which failures fail the group."""
 
     def __init__(
         self,
@@ -63,8 +62,8 @@ class ResourceOrder:
     def may_start(self, spec: ResourceSpec) -> bool:
         """Return True if the resource may start now.
 
-        The dependencies of the resource must be satisfied, and none of their alternatives may be starting. The resource
-        waits for resources that must start before it, and for dependent resources that are still stopping.
+        Its dependencies must be met, and no resource named in them may still be starting. It also waits for the
+        resources in `starts_after`, and for its dependents that are still stopping.
         """
         pending = any(self._pending(p) for part in spec.depends_on for p in part)
         if pending or not self.dependencies_are_met(spec) or any(self._will_start(r) for r in spec.starts_after):
@@ -126,10 +125,10 @@ class ResourceOrder:
     # ---------------------------------------------------------------- what matters
 
     def affects_group(self, resource: str) -> bool:
-        """Return True if the failure of this resource is a failure of the group (behaviours 03 §3.2).
+        """Return True if a failure of this resource counts as a failure of the group (behaviours 03 §3.2).
 
-        It is not if the resource is one side of an OR dependency whose other side is online or may still come online. A
-        non-critical resource affects the group only through a critical one that depends on it.
+        A failure does not count if an OR dependency has an alternative that is online or may still come online. The
+        failure of a non-critical resource counts only if a critical resource depends on it.
         """
         if resource not in self._affects_group_known:
             self._affects_group_known[resource] = False  # in case of a dependency cycle
@@ -169,7 +168,7 @@ class ResourceOrder:
         return run.state == "cannot_here" or is_tried_again
 
     def _has_substitute(self, resource: str) -> bool:
-        """Return True if each dependent has an alternative to the resource, or can be substituted itself."""
+        """Return True if each dependent of the resource has an alternative to it, or has a substitute itself."""
         if resource not in self._has_substitute_known:
             self._has_substitute_known[resource] = False  # in case of a dependency cycle
             dependents = [(other, part) for other, part in self._dependents.get(resource, ()) if self._wanted[other.id]]

@@ -12,9 +12,9 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def known_good_digests(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
-    """Return, by resource, the digests of the specs that have been online and of health checks that passed.
+    """Return, by resource id, the digests of the specs that came online and of the health checks that passed.
 
-    The result comes from the statuses that any node has ever reported for the group.
+    The digests are collected from the group's statuses on all nodes.
     """
     found: dict[str, frozenset[str]] = {}
     node = instance_node(group)

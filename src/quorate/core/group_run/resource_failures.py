@@ -26,9 +26,9 @@ def terminate_failed_resources(
     intent: GroupIntent,
     ignored_failures: frozenset[str],
 ) -> list[Command]:
-    """Return commands that kill resources which failed a health check, failed internally, or a user set failed.
+    """Return commands that kill resources after a failed health check, an internal failure or a user's request.
 
-    `ignored_failures` are the resources in maintenance, for which only a user's request has an effect.
+    The resources in `ignored_failures` are in maintenance, and are killed only on a user's request.
     """
     found: list[Command] = []
     waits_for_network = any(runs[resource].flags.waits_for_network for resource in members)
@@ -54,7 +54,7 @@ def terminate_failed_resources(
 
 
 def _suspend_check(spec: ResourceSpec, run: ResourceTracker, now: float, *, on: bool) -> None:
-    """Ignore the health check while `on` is True, and until it has run again, because its last result may be stale."""
+    """Ignore health check results while `on` is True, and afterwards until the check has had time to rerun."""
     if on and spec.health_check:
         run.check_counts_at = math.inf
     elif run.check_counts_at == math.inf:
@@ -126,9 +126,9 @@ def _may_try_other_nodes(
 ) -> bool:
     """Return True if a resource that was never online with its current settings may cause a failover.
 
-    The settings may be wrong, so the administrator has until the first delayed retry to correct them. A resource that
-    has never worked moves no group that serves without it. Nor does it move a group with replicas, because the only
-    copy of their data may be here (decision 0271).
+    The settings may be wrong, so the administrator can correct them until the first delayed retry. A resource that has
+    never worked does not move a group that works without it. It also does not move a group with replicated data,
+    because this node may have the only copy (decision 0271).
     """
     if run.proven_digests and (run.failed_while_proven or run.counts.retries):
         return True

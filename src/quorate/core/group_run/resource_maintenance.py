@@ -1,7 +1,7 @@
-"""Find the resources in maintenance, for which a failed health check has no effect (behaviours 03 §14.2).
+"""Find the resources in maintenance, whose failed health checks are ignored (behaviours 03 §14.2).
 
-The maintenance of a resource is tied to one assignment. So a move, a failover or a restart of the node ends it,
-although no record is deleted. `core.failover.maintenance` handles the maintenance of groups, nodes and the cluster.
+A resource's maintenance also ends when its group moves or fails over, or when the owner restarts. The stored record
+then remains, but is ignored. For groups, nodes and the cluster, see `core.failover.maintenance`.
 """
 
 from __future__ import annotations
@@ -32,6 +32,6 @@ def next_resource_maintenance_end_s(active: Mapping[str, ResourceMaintenance]) -
 
 
 def resources_in_maintenance(view: ClusterView, group: str, wall_s: float) -> Mapping[str, ResourceMaintenance]:
-    """Return the maintenance of each resource of a group that is in maintenance, according to the cache."""
+    """Return the active maintenance records of a group's resources, by resource id."""
     known = view.assignments.get(group)
     return active_maintenance(view.intent(group), known.record if known is not None else None, wall_s)

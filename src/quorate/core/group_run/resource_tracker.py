@@ -29,7 +29,7 @@ _CHECK_SEPARATOR = "-"
 
 
 class ResourceTracker(MutableState):
-    """The state of one resource on its owner."""
+    """The runtime state, failure counts and pending command of one resource on the node that owns it."""
 
     state: ResourceState = "offline"
     known: bool = True
@@ -86,7 +86,7 @@ class ResourceTracker(MutableState):
     """When the owner told the host to stop the resource gracefully; None if the host is not doing so."""
 
     def set_state(self, state: ResourceState, detail: str, flags: ResourceFlags = EMPTY_RESOURCE_FLAGS) -> None:
-        """Record a new state of the resource, reported by its host or caused by the host's exit."""
+        """Record a new state of the resource, as reported by its host process or caused by that process's exit."""
         self.flags = flags
         if self.failing and state in STOPPED_STATES:
             state, detail = ("failed", self.failing) if state == "offline" else (state, detail)
@@ -105,7 +105,7 @@ class ResourceTracker(MutableState):
         self.state, self.detail, self.requested_state, self.known = state, detail, "", True
 
     def fail(self, why: str, *, permanently: bool = False) -> None:
-        """Mark the resource as being terminated because of the failure `why`. Once stopped, its state is failed."""
+        """Record that the resource is being killed because of the failure `why`. It will stop in state `failed`."""
         self.failing, self.failing_permanently, self.requested_state = why, permanently, "offline"
 
     def update_spec(self, spec: ResourceSpec, proven_anywhere: frozenset[str]) -> None:
@@ -130,7 +130,7 @@ class ResourceTracker(MutableState):
     ) -> None:
         """Record whether the health check has passed with the group configuration `group_digest`.
 
-        A check can query any resource of its group, for example a virtual IP. So it must pass again if one has changed.
+        A check can use any resource of its group, so an earlier pass no longer counts after any of them has changed.
         """
         passes = self.check is not None and self.check.state == "passing"
         if self._group_digest not in {"", group_digest}:
@@ -151,7 +151,7 @@ class ResourceTracker(MutableState):
 
     @property
     def check(self) -> HealthCheckResult | None:
-        """The result of the current health check; None if the host has not run this check yet."""
+        """The last result of the health check; None if it has not run since its definition last changed."""
         result = self.flags.check
         return result if result is not None and result.check_id == self.check_id else None
 
@@ -171,7 +171,7 @@ class ResourceTracker(MutableState):
 
     @property
     def must_not_fence_node(self) -> bool:
-        """True if the resource has never been online with the spec in use, so a failed stop must not fence the node."""
+        """True if a failed stop must not fence the node, because the resource never came online with this spec."""
         return (self.starting_digest or self.digest) not in self.proven_digests
 
     def reset_to_offline(self) -> None:

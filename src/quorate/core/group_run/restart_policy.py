@@ -1,15 +1,13 @@
-"""Decide what the owner does after a resource fails: restart it, retry later, or give up.
+"""Decide when a failed resource is started again on the same node (behaviours 03 §7.3 and §7.4).
 
-The rules are those of behaviours 03 §7.3 and §7.4. `RestartCounts` holds the policy's state for one resource.
-`update_counts` is called repeatedly while the resource is failed, and returns the new counts. `restart_at` says when to
-bring the resource online again. `no_restart_reason` says why no restart is left on this node:
+A failed resource is first *restarted*. `RestartCounts.no_restart_reason` says why it gets no further restart:
 
-- `exhausted`: the restart threshold is reached, or restarts are disabled (RestartAction 0)
-- `paused`: no resource is started on a paused node; the policy starts over when the node is resumed
-- `cannot`: the resource reported that another attempt here (127) or anywhere (126) is useless for now
+- `exhausted`: the restart threshold is reached, or restarts are disabled (`restart_action` 0)
+- `paused`: the node is paused; restarts continue when the node is resumed
+- `cannot`: the resource reported that it cannot start on this node (127) or on any node (126)
 
-After `exhausted` and `cannot`, late retries continue indefinitely with exponential backoff, from 30 s up to
-`retry_period_on_failure_ms`. WSFC makes only one, after an hour (decision 0215).
+After `exhausted` or `cannot`, the resource is *retried* indefinitely, unless restarts or retries are disabled. The
+delay doubles from 30 s up to `retry_period_on_failure_ms` (decision 0215).
 """
 
 from __future__ import annotations
@@ -39,7 +37,7 @@ MAX_RECORDED_RESTARTS: Final = 10_000
 
 
 class RestartCounts(LocalValue):
-    """How often one node has restarted and retried one resource. All times are seconds on the node's clock."""
+    """The past and scheduled restarts of one resource on one node. Times are seconds on the node's clock."""
 
     restarts: tuple[float, ...] = ()
     """The times of the resource's restarts within the restart period."""
@@ -112,7 +110,7 @@ def _decide_late_retry(counts: RestartCounts, spec: ResourceSpec, now: float, *,
 
 
 def retry_backoff_s(spec: ResourceSpec, before: int) -> float:
-    """Return the delay in seconds before the next retry of a resource without restarts, after `before` retries."""
+    """Return the seconds to wait before retrying a resource that has no restarts left and had `before` retries."""
     return min(FIRST_RETRY_DELAY_S * 2.0 ** min(before, 32), spec.retry_period_on_failure_ms / 1000)
 
 
@@ -137,8 +135,8 @@ def counts_after_restart(counts: RestartCounts, now: float) -> RestartCounts:
 def shift_restart_times(counts: RestartCounts, waited_s: float, now: float) -> RestartCounts:
     """Return the restart counters with all restart times shifted forward by `waited_s`.
 
-    If the time spent waiting for a start counted, the restarts of a slow resource would drop out of the restart period
-    one by one, and its group would never fail over.
+    This excludes the time spent waiting for a start from the restart period. Otherwise a slow resource would never
+    reach its restart threshold, and its group would never fail over.
     """
     return replace(counts, restarts=tuple(min(at + waited_s, now) for at in counts.restarts))
 

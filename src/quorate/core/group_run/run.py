@@ -1,7 +1,7 @@
-"""Run one group on its owner: reconcile desired and reported states, by sending commands to the resource hosts.
+"""Reconcile the actual state of a group's resources with their desired state (behaviours 03 §6 and §7).
 
-The rules are those of behaviours 03 §6 and §7. Each step acts on the current state, not on the last event. Each
-resource has at most one command in progress. `record_state` and `host_lost` receive the events from the resource hosts.
+This code runs on the group's owner, and returns commands for the processes that run the resources (resource hosts). It
+is level-triggered: each step acts on the current state. Each resource has at most one command in progress.
 """
 
 from __future__ import annotations
@@ -70,19 +70,19 @@ class GroupController:
     def record_state(
         self, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = EMPTY_RESOURCE_FLAGS
     ) -> None:
-        """Record the state of a resource that its host reported."""
+        """Record a resource's state, as reported by the process that runs the resource."""
         self.resources.setdefault(resource, ResourceTracker()).set_state(state, detail, flags)
 
     def contact_lost(self, resources: frozenset[str]) -> None:
-        """Record that the connection to the host of these resources was lost.
+        """Record that the connection to the process that runs these resources was lost.
 
-        The resources may still run, so the owner assumes nothing and sends no command until the host reports again.
+        The resources may still be running. They get no commands until that process reports their state again.
         """
         for resource in resources & self.resources.keys():
             self.resources[resource].known = False
 
     def host_lost(self, resources: frozenset[str]) -> None:
-        """Record that the host of these resources has exited, and that the resources have died with it."""
+        """Record that the process that ran these resources has exited. Those that were running count as failed."""
         for resource in resources & self.resources.keys():
             run = self.resources[resource]
             if run.state not in STOPPED_STATES:
@@ -102,7 +102,7 @@ class GroupController:
         return tuple(ForceOffline(resource, self._number) for resource in running)
 
     def has_pending_changes(self) -> bool:
-        """Return True if a resource is starting or stopping, so that a report would soon be out of date."""
+        """Return True if any resource of the group is starting or stopping."""
         return any(
             run.known and (run.requested_state or run.state in TRANSITIONAL_STATES) for run in self.resources.values()
         )
@@ -225,7 +225,7 @@ class GroupController:
         return tuple(commands), status, min(due, default=None)
 
     def spec_for_host(self, spec: ResourceSpec) -> ResourceSpec:
-        """Return the spec to send to the resource host; without fencing on stop failure if it has never worked."""
+        """Return the spec for the resource host, with fence-on-stop-failure disabled if the spec never worked."""
         run = self.resources.get(spec.id)
         if spec.stop_failure_action == "fence" and run is not None and run.must_not_fence_node:
             return replace(spec, stop_failure_action="end")

@@ -1,11 +1,10 @@
-"""Decide which groups must wait for other groups before they start (behaviours 03 §11 to §13).
+"""Decide whether a group must wait before it starts (behaviours 03 §11 to §13).
 
-No group starts before all nodes have control of its systemd units, even if an administrator overrides the other rules
-(decision 0162). Then start delays, group sets and dependencies, priorities, and start limits apply, in this order. The
-first rule that delays a group is shown as the reason. A group that has begun to start is never delayed, and a
-dependency that fails later stops no group (PR-10). The core group is exempt, and no group waits for it (decision 0174).
+A group always waits until the cluster controls the group's systemd units on all nodes (decision 0162). The other rules
+can be overridden, and apply in this order: start delay, dependencies, priority, limit on concurrent starts. They do not
+apply to the core group, which holds the cluster's own virtual IP (decision 0174).
 
-Every node calculates the same result, so the owner can delay the group, and every node can explain the delay.
+The rules only delay starts: a dependency that fails later stops no group (PR-10). Every node computes the same result.
 """
 
 from __future__ import annotations
@@ -40,7 +39,7 @@ class StartWait(LocalValue):
 
 
 class StartOrder:
-    """Evaluates the start order of groups for one cluster state, and caches the values that they share."""
+    """Decides which groups must wait before they start. Caches results, so it is valid for one cluster state."""
 
     def __init__(self, view: ClusterView, wall_s: float, future_times: FutureTimestampTracker | None = None) -> None:
         self.view = view
@@ -51,7 +50,7 @@ class StartOrder:
     def wait_of(self, group: GroupSpec, starting_here: int | None = None) -> StartWait | None:
         """Return what the group waits for before it starts; None if it may start.
 
-        `starting_here` is how many groups the owner is starting. If None, they are counted from the statuses.
+        `starting_here` is the number of groups that the owner is starting. By default, the stored statuses supply it.
         """
         known = self.view.assignments.get(group.id)
         if known is None:
@@ -86,7 +85,7 @@ class StartOrder:
     # ---------------------------------------------------------------- providers
 
     def _provider_wait(self, group: GroupSpec, began_s: float) -> StartWait | None:
-        """Return the wait for a group or set that this group depends on, or None. The wait times out (PR-09)."""
+        """Return the wait for a dependency of the group; None if all are ready or the wait timed out (PR-09)."""
         until_s = began_s + self._cluster.group_dependency_timeout_s
         if self.wall_s >= until_s:
             return None
@@ -114,7 +113,7 @@ class StartOrder:
         return 0.0 if provider not in self.view.groups or self.is_online(provider) else never_s
 
     def is_online(self, group: str) -> bool:
-        """Return True if the group has resources that should be online, and all that it needs of them are."""
+        """Return True if the group should be online and all its required resources are online."""
         return self._online_since_s(group) is not None
 
     def _online_since_s(self, group: str) -> float | None:
@@ -138,7 +137,7 @@ class StartOrder:
         return self._set_ready_s(one, self.wall_s + 1) <= self.wall_s
 
     def _set_ready_s(self, one: GroupSetSpec, never_s: float) -> float:
-        """Return when the group set is ready. `startup_setting` 3 and 4 behave like 2 (behaviours 03 §13)."""
+        """Return the wall-clock time at which the group set is ready; `never_s` if too few of its groups are up."""
         groups = [group for group in one.groups if group in self.view.groups]
         times = sorted(self._started_at_s(group, never_s, is_online=one.startup_setting != 1) for group in groups)
         required_count = self.required_count(one, len(groups))

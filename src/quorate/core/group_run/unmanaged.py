@@ -1,4 +1,4 @@
-"""Decide what happens if a resource's server or VM is started outside the cluster (decision 0298)."""
+"""Handle servers and VMs that the cluster should manage, but that were started outside it (decision 0298)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def unmanaged_servers_status(view: ClusterView, node: int) -> UnmanagedServersSt
 
 
 def unmanaged_obstacle(view: ClusterView, owner: int, members: Iterable[ResourceSpec]) -> Reason | None:
-    """Return a reason if one of `members` already runs outside the cluster, or a node has not checked; else None."""
+    """Return why `members` must not start: one runs outside the cluster, or may do so unnoticed. Else None."""
     for spec in members:
         is_machine = spec.type == VIRTUAL_MACHINE_TYPE
         if not (is_machine or view.servers) or not should_be_online(spec, view.intent(spec.group)):
@@ -52,10 +52,10 @@ def _reporting(view: ClusterView, resource: str) -> set[int]:
 def vm_action(
     view: ClusterView, resource: str, node: int, *, may_stop: bool, lease: LeaseValidity, is_guarded: bool
 ) -> VmAction:
-    """Decide whether a VM found running on `node` is the cluster's, or must be reported or stopped.
+    """Decide whether a VM found running on `node` belongs to the cluster, or must be reported or stopped.
 
-    A VM that ran before the node began to guard it may be the only instance. So it is stopped only if the node has no
-    lease, or if the cluster runs it on another node.
+    If the VM was running before the node began to monitor it (`is_guarded` is False), it may be the only instance. It
+    is then stopped only if the node has no lease, or if the cluster runs the same VM on another node.
     """
     if lease == "missing":
         return "stop" if may_stop else "report"

@@ -1,7 +1,7 @@
-"""Decide when a clone instance withdraws its routed addresses and probe ports (decision 0276).
+"""Decide when an unhealthy instance of a cloned group stops attracting traffic (decision 0276).
 
-These *ingress* resources attract the traffic. An instance withdraws them only in favor of a better instance that works,
-so a check that fails everywhere stops nothing.
+The instance takes its *ingress* resources offline: its routed IP addresses and load balancer probe ports. It does so
+only if another instance is healthy, so a check that fails on all nodes takes nothing offline.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ INGRESS_TYPES: Final = frozenset({"ip_address", "probe_port"})
 
 
 class TrafficWithdrawal(LocalValue):
-    """Describes how a clone instance stops attracting traffic if it is unhealthy and another can take over."""
+    """The resources that an unhealthy clone instance takes offline, so that its traffic goes to a healthy one."""
 
     entries: frozenset[str]
     """Ids of the ingress resources (routed addresses and probe ports)."""
@@ -66,7 +66,7 @@ def ingress_resources(view: ClusterView, group: str) -> frozenset[str]:
 
 
 def traffic_withdrawal_of(view: ClusterView, assignment: Assignment) -> TrafficWithdrawal | None:
-    """Return how a clone instance can hand off its traffic; None unless another healthy instance can take it."""
+    """Return what a clone instance must take offline if unhealthy; None if no other can take its traffic."""
     if not (entries := ingress_resources(view, assignment.group)):
         return None
     group, status = view.groups[assignment.group].record, view.group_status(assignment)

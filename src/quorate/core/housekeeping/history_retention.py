@@ -1,8 +1,7 @@
-"""Choose the change-history records and tokens to delete, by age and by count (decision 0073).
+"""Choose the change-history records and expired tokens to delete, by age and by count (decision 0073).
 
-History records are ordered by their store revision. The age of a record comes from its id, which is a ULID. No record
-younger than `MIN_RETENTION_S` is ever deleted, because recent records show whether a change with an unknown outcome was
-committed.
+Records younger than `MIN_RETENTION_S` are always kept. A client that lost the response to a change needs them to find
+out whether the change was committed.
 """
 
 from __future__ import annotations
@@ -28,9 +27,9 @@ class HistoryRef(LocalValue):
 def records_to_delete(
     entries: Iterable[HistoryRef], now_s: float, *, keep_days: int, keep_number: int
 ) -> tuple[HistoryRef, ...]:
-    """Return the oldest history records, as far as they exceed `keep_days` or `keep_number`.
+    """Return the history records that are older than `keep_days` or not among the newest `keep_number`.
 
-    The remaining records are always newer than the returned ones, so the history has no gaps.
+    Only the oldest records are returned, so the remaining history has no gaps.
     """
     ordered = sorted(entries, key=lambda entry: entry.revision)
     surplus = len(ordered) - keep_number
@@ -49,9 +48,9 @@ def records_to_delete(
 def tokens_to_delete(
     tokens: Iterable[tuple[str, TokenRecord]], now_s: float, *, keep_days: int, keep_number: int
 ) -> tuple[str, ...]:
-    """Return the store keys of expired tokens that exceed the retention limits `keep_days` or `keep_number`.
+    """Return the etcd keys of expired tokens that exceed the retention limits `keep_days` or `keep_number`.
 
-    A used token stays until it expires, because the machine that used it may retry.
+    Even a used token is kept until it expires, because the machine that used it may retry its request.
     """
     expired = sorted(
         ((record.expires_s, key) for key, record in tokens if record.expires_s < now_s - MIN_RETENTION_S), reverse=True

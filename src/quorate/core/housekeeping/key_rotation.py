@@ -1,7 +1,7 @@
-"""Rotate the keys that all nodes share, in three crash-safe steps (decision 0151).
+"""Rotate the cryptographic keys that all nodes share, in three crash-safe steps (decision 0151).
 
-Between two steps, nodes with old keys and nodes with new keys can still communicate. A node that is down takes no step.
-When it starts, it gets the current keys from other nodes.
+Nodes can communicate throughout the rotation. A node that is down is skipped, and fetches the current keys from its
+peers when it starts.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from quorate.model.security.shared_keys import (
 def next_rotation_state(
     change: KeyRotation, key_progress: Mapping[int, KeyRotationProgress], up: Collection[int]
 ) -> KeyRotation | None:
-    """Return the next state of a key rotation, for the coordinator to record; None if nothing changes now.
+    """Return the next state of a key rotation, to be written to etcd; None if nothing changes now.
 
-    The first node that takes the step *accept* generates the new keys. If it is lost before another node has them,
-    nobody can tell whether it uses them. So another node generates other keys, with the next number.
+    The first node in turn generates the new keys. If that node fails before a peer has them, it is unknown whether the
+    keys are in use. So the next node generates fresh keys, with a higher number.
     """
     if change.step == "done":
         return None
@@ -74,14 +74,12 @@ def has_missed_rotation(change: KeyRotation, progress: KeyRotationProgress) -> b
 def keys_to_adopt(
     held: NodeKeys, responses: Mapping[int, NodeKeys], others: int, *, store_works: bool = False
 ) -> NodeKeys | None:
-    """Return the newer cluster keys that a node should adopt from its peers; None if its current keys suffice.
+    """Return the newer cluster keys that a node should take from its peers; None if its keys still work.
 
-    `held` are the node's current keys. `responses` are the peers' keys, by node number. `others` is the total number of
-    peers.
+    `held` are the node's current keys, `responses` the peers' keys by node number, and `others` the number of peers.
 
-    A responding peer may have been evicted. So a majority of the peers must agree if the newer keys are mutually
-    incompatible, or if the store still accepts the current keys (`store_works`). Without such a majority, raise
-    `ConflictingKeys`.
+    A peer that responds may be an evicted machine. So a majority of the peers must agree in two cases: if their keys
+    conflict, or if etcd still accepts `held` (`store_works`). Raise `ConflictingKeys` if that majority is missing.
     """
     newer = {node: one for node, one in responses.items() if key_generation(one) > key_generation(held)}
     if all(_trust_each_other(held, one) for one in newer.values()):
@@ -98,7 +96,7 @@ class ConflictingKeys(Exception):
 
 
 def key_generation(held: NodeKeys) -> tuple[int, int]:
-    """Return a sort key that is larger for newer keys."""
+    """Return the rotation number and step of a node's keys, as a tuple that is larger for newer keys."""
     return held.key_progress.number, KEY_ROTATION_STEPS.index(held.key_progress.step)
 
 

@@ -1,7 +1,7 @@
-"""Compute the updates to each group's downtime statistics, which the coordinator stores (decision 0188).
+"""Compute the updates to each group's stored downtime statistics (decision 0188).
 
-An interruption is recorded when it ends, and also once it has lasted a minute, so that it survives a restart of all
-nodes.
+An interruption (a period of downtime) is stored when it ends. One that lasts over a minute is also stored while it is
+ongoing, so that a restart of all nodes does not lose its start time.
 """
 
 from __future__ import annotations
@@ -99,7 +99,7 @@ def availability_updates(
 
 
 def _is_new(one: EndedInterruption, record: GroupAvailability) -> bool:
-    """A previous coordinator may already have recorded the interruption, with a slightly earlier end."""
+    """Return True if `record` does not include the interruption yet, allowing for slightly different end times."""
     return one.until_s > record.until_s + (
         END_TIME_TOLERANCE_S if one.interruption.since_s < record.until_s - END_TIME_TOLERANCE_S else 0.0
     )
@@ -112,9 +112,9 @@ def record_quorum_loss(
     last: CoordinatorActivity | None,
     wall_s: float,
 ) -> None:
-    """After a long period without a coordinator, backdate the groups' open interruptions to the start of that period.
+    """If the cluster was without quorum for long, backdate the groups' interruptions to the loss of quorum.
 
-    Groups that kept running without quorum were not interrupted.
+    Groups that kept running without quorum are not affected.
     """
     if last is None or wall_s - last.at_s < QUORUM_LOSS_GAP_S:
         return

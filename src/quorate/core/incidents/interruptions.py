@@ -1,7 +1,7 @@
 """Determine since when each group has been down, and why (decision 0188).
 
-All nodes watch the same store and derive the same interruptions. So a new coordinator knows the start times that its
-failed predecessor had not recorded yet.
+Only the coordinator (the cluster's leader) stores the results, but every node computes them from etcd. So a new
+coordinator knows the start times that its predecessor had not stored yet.
 """
 
 from __future__ import annotations
@@ -93,7 +93,7 @@ class InterruptionRecorder:
         self.ended = [one for one in self.ended if one.until_s > wall_s - INTERRUPTION_RETENTION_S]
 
     def _add_suspension(self, view: ClusterView, node: int, resumption: SuspensionReport, wall_s: float) -> None:
-        """Add the downtime of a node's groups while it had no lease, which it can only report afterwards."""
+        """Record the downtime of a node's groups while the node had no lease. The node reports this afterwards."""
         resumed_s = wall_s - resumption.ago_ms / 1000
         made = Interruption(since_s=resumed_s - suspension_downtime_s(resumption), cause="suspension")
         for group in (*resumption.frozen, *resumption.killed):
@@ -153,7 +153,7 @@ class InterruptionRecorder:
             self.open[group] = self.gap if self.gap is not None and is_from_before else one
 
     def _cause_and_owner(self, view: ClusterView, group: str, wall_s: float) -> tuple[InterruptionCause | None, int]:
-        """Return why a group is down, and on which node. A node failure and its failover can arrive in one update."""
+        """Return why a group is down, and its owner. If it has just failed over, return the owner that failed."""
         cause, known = interruption_cause(view, group, wall_s), view.assignments.get(group)
         if known is None:
             return cause, 0
@@ -184,9 +184,9 @@ class InterruptionRecorder:
 
 
 def interruption_cause(view: ClusterView, group: str, wall_s: float) -> InterruptionCause | None:
-    """Return why a group is down now; None if all its critical resources are online and have started.
+    """Return why a group is down now; None if all its critical resources are online and ready.
 
-    A cloned group works as long as one instance does.
+    A cloned group is down only if all its instances are down.
     """
     if instances := view.instances.get(group):
         causes = [interruption_cause(view, instance, wall_s) for instance in instances.values()]
@@ -217,7 +217,7 @@ def interruption_cause(view: ClusterView, group: str, wall_s: float) -> Interrup
 
 
 def is_out_of_service(view: ClusterView, group: str) -> bool:
-    """Return True if a group is down although it should be online, even during maintenance."""
+    """Return True if a group should be online but is down. Being in maintenance makes no difference."""
     return interruption_cause(view, group, 0.0) not in {None, "on_request"}
 
 

@@ -1,6 +1,6 @@
-"""Build and interpret a node's status record of its lease expiries and stalls.
+"""Build and interpret the record in which a node reports that its lease expired or that it was stalled.
 
-`model.cluster.lease_expiry` defines the records. Other nodes use only the durations in them, because clocks may differ.
+`model.cluster.lease_expiry` defines the record. Other nodes use only its durations, because clocks may differ.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class _Lapse(MutableState):
 
 
 class LeaseExpiryTracker:
-    """Builds the local node's status record of lease expiries and stalls, from the sentinel process's reports."""
+    """Builds this node's record of lease expiries and stalls, from the reports of its lease supervisor process."""
 
     def __init__(self, node: int, view: ClusterView, received_packets: Callable[[], int]) -> None:
         self._node, self._view, self._received_packets = node, view, received_packets
@@ -57,7 +57,7 @@ class LeaseExpiryTracker:
         self._stalled_at: float | None = None
 
     def handle_report(self, report: Report, wall_s: float) -> None:
-        """Detect stalls, and the expiry or return of the lease, in a state report from the sentinel process."""
+        """Detect a stall, an expired lease or a regained lease in a report of the lease supervisor (sentinel)."""
         if self._stalled_at is not None and report.stalled_at > self._stalled_at:
             self._pauses.append(NodePause(kind="stall", at_s=round(wall_s, 3), length_ms=_ms(report.stalled_s)))
         self._stalled_at = report.stalled_at
@@ -147,13 +147,13 @@ class LeaseExpiryTracker:
 
 
 class ResumptionTracker:
-    """Detects new reports from nodes that have regained their lease after a suspension."""
+    """Detects nodes that have newly reported that they regained their lease after it had expired."""
 
     def __init__(self) -> None:
         self._seen: dict[int, float] | None = None
 
     def poll(self, view: ClusterView) -> list[tuple[int, SuspensionReport]]:
-        """Return (node, report) for each node that has regained its lease since the last call; empty at first."""
+        """Return (node, report) for each node that regained its lease since the last call; [] on the first call."""
         found = {node: one for node, known in view.lapses.items() if (one := known.record.resumption) is not None}
         seen, self._seen = self._seen, {node: one.at_s for node, one in found.items()}
         return (
@@ -167,7 +167,7 @@ def suspension_downtime_s(resumption: SuspensionReport) -> float:
 
 
 def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: SuspensionReport) -> bool:
-    """Return True if a suspendable group's node had no lease for at least the group's `suspend_timeout_s`."""
+    """Return True if the group may be frozen, but its node had no lease for `suspend_timeout_s` or longer."""
     known = view.groups.get(group)
     if known is None or suspend_obstacle(view, group):
         return False
@@ -199,10 +199,10 @@ def serving_time_after_loss_s(view: ClusterView, node: int) -> float:
 
 
 def seconds_since_stop(view: ClusterView, record: MemberRecord, observer: int, wall_s: float) -> float:
-    """Return the seconds since a node lost its right to run resources, per its new member record; 0.0 if unknown.
+    """Return the seconds since the node in `record` lost its right to run resources; 0.0 if unknown.
 
-    The record's timestamps are from the coordinator's clock, so the write latency is included only if `observer` is the
-    coordinator.
+    The times in `record` are from the coordinator's clock. So only a coordinator (`observer`) counts up to `wall_s`;
+    other nodes count up to the time at which `record` was written.
     """
     coordinator = view.authority.coordinator
     is_writer = coordinator is not None and coordinator.record.node == observer

@@ -162,7 +162,7 @@ class OpenIncident:
         return not expected <= self.resumed.keys()
 
     def hand_over_group(self, group: str, now_s: float, why: str) -> None:
-        """Stop tracking a group in this incident, because its new owner has failed and a newer incident covers it."""
+        """Stop tracking a group whose new owner has failed, too. The incident for that failure tracks it instead."""
         if group in self.unsettled_groups:
             self.unsettled_groups.remove(group)
             self.affected_groups[group].finish("next_owner_failed", now_s, why)
@@ -202,7 +202,7 @@ class OpenIncident:
         )
 
     def _nodes(self) -> tuple[int, ...]:
-        """After the loss of a node, the nodes that were only suspended as a consequence are omitted."""
+        """Return the incident's nodes. For a node failure, omit nodes whose lease only expired as a side effect."""
         further = {
             "node_lost": [],
             "suspension": list(self.resumed),
@@ -211,7 +211,7 @@ class OpenIncident:
         return tuple(sorted({self.node, *self.lost, *further[self.cause]}))
 
     def _summary(self, view: ClusterView) -> str:
-        """The format matters to alerts: the cause, a semicolon, then the outcome for the groups."""
+        """Return the cause, a semicolon, and the outcome for the groups. Alerts rely on this format."""
         frozen = {group for one in self.resumed.values() for group in one.frozen} & self.affected_groups.keys()
         others = [one for group, one in self.affected_groups.items() if group not in frozen]
         outcomes = describe_outcomes(view, others, self.began_s)

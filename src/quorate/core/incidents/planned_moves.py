@@ -1,10 +1,9 @@
-"""Track requested moves, and measure the downtime of each group (decision 0183).
+"""Track requested moves of groups, and measure the downtime of each group (decision 0183).
 
-Every node that watches the same store sees the same moves, at slightly different times. So whichever node is
-coordinator when the moves finish can write their record. One record covers all moves that one change requested, so a
-drain of a node with a hundred groups creates one record.
+One record covers all moves of one request, so draining a node with a hundred groups creates one record. A request is
+identified by the etcd revision at which it was written.
 
-`MoveRecorder` identifies that change by the first revision at which its request is in the store.
+Every node tracks the moves, so their record is not lost if the node that writes it (the coordinator) changes.
 """
 
 from __future__ import annotations
@@ -125,7 +124,7 @@ class MoveRecorder:
     def _check_assignment(self, view: ClusterView, group: str, now_s: float, *, is_new: bool) -> None:
         """Start tracking the group if it has begun to leave its node because of a request.
 
-        If `is_new` is False, the move may have begun earlier, so its downtime is unknown and it is not tracked.
+        `is_new` is False after a full reload of the cache. The start of the move is then unknown, so it is not tracked.
         """
         known = view.assignments.get(group)
         if known is None or not known.record.is_moving:
@@ -158,7 +157,7 @@ def _move_request_key(now: Assignment) -> str:
 
 
 def _record(view: ClusterView, revision: int, moves: _OpenMoves, now_s: float) -> PlannedMoves:
-    """Merge with the stored record, because the same request may have moved other groups earlier."""
+    """Build the record of `moves`, merged with the stored record of earlier moves for the same request."""
     known = view.planned_moves.get(revision)
     earlier = known.record if known is not None else PlannedMoves(revision=revision, groups=())
     groups = [group for group in earlier.groups if group.id not in moves.groups]

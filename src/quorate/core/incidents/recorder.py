@@ -1,12 +1,11 @@
-"""Detect the beginning, the events and the end of incidents from the cached cluster state (design §1, promise 5).
+"""Detect incidents, and record their events, from the cached cluster state (design §1, promise 5).
 
-All nodes watch the same store and derive the same incidents with the same ids, at slightly different times. So
-whichever node is coordinator when an incident ends can write its record.
+An incident begins when a node fails, when a node reports that its lease expired, or when an owner stops trying to
+restart a group. Nodes that lose their leases at the same time share one incident. An incident ends when each affected
+group is online again or known to stay down.
 
-An incident begins when a node that owned groups goes down, when a node reports a lease expiry, or when an owner stops
-trying to restart a group. Nodes that lose their leases at the same time form one incident. An incident ends when all
-its groups have reached a final state. The first call of `IncidentRecorder.update` only takes a baseline and opens no
-incident.
+Every node tracks the incidents, so none is lost if the node that stores them (the coordinator) changes. The first call
+of `IncidentRecorder.update` only takes a baseline and opens no incident.
 """
 
 from __future__ import annotations
@@ -224,8 +223,8 @@ class IncidentRecorder:
     ) -> OpenIncident | None:
         """Return an open incident of other nodes that overlaps in time with the outage of `node`, or None.
 
-        `has_run` is True if the machine of `node` kept running, so that its outage began at some time within its last
-        lease. Without quorum, a suspicion reaches the store only when the nodes resume, and so appears to be new.
+        `has_run` is True if `node` lost its lease but its machine kept running. The start of the outage is then known
+        only to within one lease duration, so the times may differ by that much more.
         """
         lease_s = timings_of(view.cluster_spec).lease_s
         for known in self._open.values():
@@ -268,7 +267,7 @@ class IncidentRecorder:
         self._open[made.id] = made
 
     def _add_isolation(self, view: ClusterView, node: int, resumption: SuspensionReport, now_s: float) -> None:
-        """Record that a lost node was only partitioned. If all lost nodes were, the incident is a network outage."""
+        """Record that a lost node was only partitioned. If that holds for all lost nodes, report a network outage."""
         for known in self._open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
                 known.resumed[node] = resumption
@@ -322,10 +321,9 @@ class IncidentRecorder:
         self._open[own_id] = made
 
     def _unused_id(self, revision: int) -> str:
-        """Return a unique incident id based on a store revision.
+        """Return a unique incident id based on an etcd revision.
 
-        One transaction can open several incidents: an owner can report several failed groups at once, and forming the
-        cluster can end the incarnations of two nodes.
+        One revision can open several incidents, for example if an owner reports several failed groups at once.
         """
         ids = (str(revision), *(f"{revision}.{further}" for further in range(2, len(self._open) + len(self.ended) + 3)))
         return next(own for own in ids if own not in self._open and own not in self.ended)
@@ -395,7 +393,7 @@ def _failing(view: ClusterView, group: str, status: GroupStatus) -> tuple[str, s
 
 
 def _is_late_retry(view: ClusterView, now: Assignment, status: GroupStatus) -> bool:
-    """Also True if the group failed soon after a failover that exceeded its failover limit."""
+    """Return True if a delayed retry failed, or the group failed again soon after exceeding its failover limit."""
     limit = failover_limit(view, view.groups[now.group].record)
     is_beyond = now.cause == "resource_failed" and len(uncleared_failovers(view, now)) > limit
     failed = (one for one in _critical_statuses(view, now.group, status) if one.state in FAILED_STATES)

@@ -1,4 +1,4 @@
-"""Record when a group in an incident could move, got a new owner, stopped, and came online again."""
+"""Track one group's progress through an incident: when it stopped, got a new owner, and came online."""
 
 from __future__ import annotations
 
@@ -102,7 +102,7 @@ class AffectedGroup(MutableState):
     def durations(self, detect_ms: int, fenced_from_s: float) -> PhaseDurations:
         """Return how long each failover phase (detect, fence, decide, stop, start) took for the group.
 
-        `fenced_from_s` is when the lost owner was suspected, or when the owner stopped trying to restart the group.
+        The fence phase begins at `fenced_from_s`, the time at which the failure was detected.
         """
         movable_since_s = self.movable_since_s
         decided_s = self.stop_ordered_s if self.stop_ordered_s is not None else self.assigned_s

@@ -1,6 +1,6 @@
 """Decide which nodes may not join now, because of eviction, version or quarantine (behaviours 02).
 
-`core.authority` does not admit these nodes. That a node is barred does not imply that nothing runs on it.
+`core.authority` enforces the result. Callers must not assume that a rejected node runs no resources.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def barred_nodes(view: ClusterView, wall_s: float) -> frozenset[int]:
 
 
 def is_quarantine_overridden(view: ClusterView, node: int, wall_s: float) -> bool:
-    """Return True if a quarantine is overridden, because quorum needs the node or a group is down without it."""
+    """Return True if the node may join despite quarantine, because quorum or a stopped group needs it."""
     voters = view.authority.voters
     if node in voters and not has_majority(voters, view.voters_up() - {node}):
         return True
@@ -55,9 +55,9 @@ def is_quarantine_overridden(view: ClusterView, node: int, wall_s: float) -> boo
 
 
 def _lacks_vote_of(view: ClusterView, node: int) -> bool:
-    """Return True if the node would get a vote, and the loss of one more voter would cost quorum.
+    """Return True if the node would get a vote, and the cluster cannot lose another voter without that vote.
 
-    Only a node that is up gets a vote, and after that loss it could no longer be admitted.
+    The node must then join early, because no node can join once quorum is lost.
     """
     voters, model, known = view.authority.voters, view.quorum_spec.model, view.nodes.get(node)
     has_room = model != "disk_only" and (model != "light_witness" or len(voters) < LIGHT_WITNESS_VOTERS)

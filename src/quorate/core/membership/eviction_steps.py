@@ -1,8 +1,8 @@
-"""Evict a node: find what prevents the eviction, and decide its next step (behaviours 02 §5.3, decision 0040).
+"""Decide the next step of a node's eviction, or what blocks it (behaviours 02 §5.3, decision 0040).
 
-Each step is derived from the stored request and etcd's member list, so any process may crash between two steps. A node
-that is up first leaves the cluster, because its member record must not be deleted while it may have a lease. Then
-`core.quorum.votes` removes its vote and its etcd member. Only after that are the node's records deleted.
+The node first leaves the cluster, because its records must not be deleted while it may hold a lease. Then
+`core.quorum.votes` removes its vote and its etcd member. Finally its records are deleted. Each step is derived from the
+state in etcd, so an eviction continues after a crash.
 """
 
 from __future__ import annotations

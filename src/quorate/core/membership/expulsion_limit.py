@@ -1,11 +1,10 @@
-"""Rate-limit how many nodes may be declared down before an operator must check (decision 0065).
+"""Limit how many nodes the cluster may declare down per period without an operator (decision 0065).
 
-The coordinator writes every loss of a node, with its time, to that node's record
-(`quarantine.failure_count_transaction`), so a new coordinator knows of previous losses. Losses that are not written yet
-count too. A node that was only unreachable and asks to be admitted again does not count as lost.
+Each node failure is stored with its time (`quarantine.failure_count_transaction`). Failures that are not stored yet
+also count. A node that was only unreachable and asks to rejoin does not count.
 
-The times come from the coordinators' wall clocks. They decide only how long the cluster waits for an operator, never
-which nodes may run resources.
+The times are wall-clock times. A wrong clock affects only how long the cluster waits, never which nodes may run
+resources.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ class ExpulsionBudget(LocalValue):
 
 
 def expulsion_budget(view: ClusterView, wall_s: float) -> ExpulsionBudget | None:
-    """Return how many nodes may still be declared down, and until when; None if the cluster has no limit."""
+    """Return the state of the rate limit on declaring nodes down; None if the cluster has no such limit."""
     if view.cluster is None or view.cluster.record.expulsion_limit == 0:
         return None
     cluster = view.cluster.record

@@ -1,8 +1,8 @@
 """Delete all records of an evicted node from the cluster database (decision 0040).
 
-The last transaction deletes the node's main records. It also starts a rotation of the shared keys, because the evicted
-machine still has them. The node's statuses and its entries in owner lists grow with the cluster. If they do not fit
-into this transaction, earlier ones remove them.
+The node's statuses and its entries in owner lists are removed first, in several transactions if there are many. The
+last transaction deletes the node itself. It also starts a rotation of the cluster's shared keys, because the evicted
+machine still has them.
 """
 
 from __future__ import annotations
@@ -39,9 +39,9 @@ def eviction_tombstone(eviction: EvictionRequest, spec: NodeSpec, at: str, at_s:
 def cleanup_writes(
     view: ClusterView, node: int, statuses: Sequence[str], guards: list[Guard]
 ) -> tuple[list[Write], bool]:
-    """Return the etcd writes that remove an evicted node's statuses and owner-list entries; extend `guards`.
+    """Return the etcd writes that remove an evicted node's statuses and its entries in owner lists.
 
-    The second value is False if they do not all fit into one transaction.
+    Also return False if more remain than fit into one transaction. The writes' preconditions are added to `guards`.
     """
     writes, size = list[Write](), 0
     for write, unchanged in _references(view, node, statuses):
@@ -76,7 +76,7 @@ def _references(view: ClusterView, node: int, statuses: Sequence[str]) -> Iterat
 
 
 def node_deletion_writes(view: ClusterView, spec: NodeSpec, evicted: EvictedNode, guards: list[Guard]) -> list[Write]:
-    """Return the etcd writes that delete an evicted node and start a key rotation; extend `guards` for them."""
+    """Return the etcd writes that delete a node and start a key rotation. Add their preconditions to `guards`."""
     node, begun = spec.node, view.key_change
     guards.append(unchanged_guard(keys.KEY_ROTATION, begun))
     return [

@@ -1,11 +1,10 @@
 """Keep nodes that fail repeatedly out of the cluster for some time (behaviours 02 §6, decision 0042).
 
-The coordinator counts each incarnation that ended without a clean stop, once. An outage of the whole cluster is not
-counted against its nodes. A node is not admitted before its last failure is counted. If its failures within an hour
-reach the cluster's threshold, the node is in quarantine, for the configured duration after the last failure.
+Each unclean stop of a node counts as one failure, except in an outage of the whole cluster. A node cannot rejoin until
+its last failure is recorded. If its failures within an hour reach the threshold, it is quarantined for the configured
+duration.
 
-The times come from the coordinator's wall clock, in seconds. They decide only how long a node waits, never which nodes
-may run resources.
+The times are wall-clock times. A wrong clock affects only how long a node waits, never which nodes may run resources.
 """
 
 from __future__ import annotations
@@ -48,9 +47,9 @@ class SharedOutageTracker:
         self._lease_until = self._renewed_at = 0.0
 
     def handle_report(self, view: ClusterView, report: Report, profile_lease_s: float) -> None:
-        """Update the set of nodes affected by a shared outage from the sentinel's latest report.
+        """Update the set of nodes in the same outage as this node, from a report of the lease supervisor (sentinel).
 
-        `profile_lease_s` is the normal lease: a longer one can outlast an outage in which those of others expire.
+        `profile_lease_s` is the normal lease duration. This node's own lease may be longer, and outlast the outage.
         """
         if report.lease_until != self._lease_until:
             self._lease_until, self._renewed_at = report.lease_until, report.now
@@ -91,7 +90,7 @@ def is_near_quarantine(view: ClusterView, node: int, wall_s: float) -> bool:
 
 
 def has_uncounted_failure(view: ClusterView, node: int) -> bool:
-    """Return True if the node's last incarnation ended in a failure that is not counted yet."""
+    """Return True if the node is down after a failure that is not in its failure history yet."""
     member = view.authority.members.get(node)
     if member is None or member.record.state != "down" or member.record.proof not in UNCLEAN_STOP_PROOFS:
         return False
@@ -99,9 +98,9 @@ def has_uncounted_failure(view: ClusterView, node: int) -> bool:
 
 
 def is_rejoining(view: ClusterView, node: int) -> bool:
-    """Return True if the node was declared down after its lease expired, and asks to be admitted again.
+    """Return True if the node was declared down after its lease expired, and now asks to rejoin.
 
-    Such a node was only unreachable, and the expulsion limit does not count it.
+    Such a node was only unreachable, so it does not count toward the rate limit on declaring nodes down.
     """
     member = view.authority.members.get(node)
     return member is not None and member.record.proof == "lease_over" and node in view.authority.joins
@@ -110,7 +109,7 @@ def is_rejoining(view: ClusterView, node: int) -> bool:
 def failure_count_transaction(
     view: ClusterView, wall_s: float, outage: SharedOutageTracker
 ) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
-    """Return the transaction that counts every new failure of a node; empty if there is no new failure."""
+    """Return the etcd transaction that adds new node failures to the failure histories; empty if none is new."""
     coordinator = view.authority.coordinator
     guards: list[Guard] = []
     writes: list[Put] = []

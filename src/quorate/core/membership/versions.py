@@ -19,14 +19,14 @@ PROPERTY_FUNCTIONAL_LEVELS: Final = {
 
 
 class ReleaseRange(LocalValue):
-    """The range of releases that a cluster is compatible with (ClusterHighestVersion, ClusterLowestVersion)."""
+    """The range of Quorate releases with which a cluster is compatible."""
 
     highest: int
     lowest: int
 
 
 def release_range(active: Iterable[SoftwareInfo]) -> ReleaseRange | None:
-    """Return the range of releases with which all active nodes are compatible; None if there are none.
+    """Return the range of releases that are compatible with all nodes in `active`; None if `active` is empty.
 
     `highest` is the oldest release that a node runs. `lowest` is the oldest release that every node supports.
     """
@@ -53,7 +53,7 @@ def functional_level(view: ClusterView) -> int:
 
 
 def newer_properties(kind: str, names: Iterable[str], release: int) -> list[str]:
-    """Return the properties in `names` that were added to the object kind or type `kind` after `release`."""
+    """Return those properties in `names` that were introduced after `release`. `kind` is their object's type."""
     return [name for name in names if release < PROPERTY_FUNCTIONAL_LEVELS.get((kind, name), 0)]
 
 

@@ -1,11 +1,10 @@
 """Decide when a node announces its IP addresses by gratuitous ARP or NDP (RFC 5227, RFC 4861).
 
-A clone of a machine with the same addresses can get all packets for the original, because neighbors cache the MAC
-address that they saw last. So a node that receives no heartbeats on a network for half the suspicion timeout announces
-its address there, to get its packets back before it suspects another node.
+A clone of a node's machine has the same IP addresses, and can divert the node's traffic through the neighbors' ARP
+caches. So a node announces its address on any network without heartbeats for half the failure detection timeout.
 
-A machine that its peers reject as a duplicate leaves the addresses to the other one. It announces them only after a
-long time without heartbeats, because the other machine may have been powered off.
+A machine that its peers reject as the clone waits much longer. It still announces in the end, because the original may
+have been powered off.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""Find live nodes between which heartbeats are blocked, and tell that from a node that has just died.
+"""Find pairs of live nodes between which heartbeats are blocked, for example by a firewall.
 
-Each node writes to etcd from which peers it receives heartbeats. These records are slightly stale: they may lack a node
-that has just started, and still show one that has just died. So heartbeats are reported as blocked only after more time
-than it takes to declare a lost node down.
+Each node reports in etcd whose heartbeats it receives. A node that has just died or started looks blocked in these
+reports. So a pair counts as blocked only after more time than it takes to declare a dead node down.
 """
 
 from __future__ import annotations
@@ -45,7 +44,7 @@ def find_blocked_pairs(view: ClusterView) -> frozenset[NodePair]:
 
 
 def find_blocked_joiners(view: ClusterView) -> frozenset[NodePair]:
-    """Return a (coordinator, node) pair for each joining node that exchanges no heartbeats with the coordinator."""
+    """Return (coordinator, node) for each joining node that exchanges no heartbeats with the cluster's leader."""
     coordinator = view.authority.coordinator
     leader = coordinator.record.node if coordinator is not None else 0
     heard = view.authority.reachable_peers(leader)
@@ -56,14 +55,14 @@ def find_blocked_joiners(view: ClusterView) -> frozenset[NodePair]:
 
 
 def possibly_down_nodes(view: ClusterView) -> frozenset[int]:
-    """Return the suspected nodes that are not declared down only because the rate limit for that is reached."""
+    """Return the unreachable nodes that would be declared down if the rate limit allowed it."""
     if view.authority.expulsions_left != 0:
         return frozenset()
     return frozenset(node for node, known in view.authority.up().items() if known.record.suspicion is not None)
 
 
 def is_blocked_from_joining(view: ClusterView, node: int) -> bool:
-    """Return True if a node asks to be admitted, but exchanges no heartbeats with the coordinator for a long time."""
+    """Return True if the node asks to join, but has long had no heartbeat contact with the cluster's leader."""
     coordinator = view.authority.coordinator
     return (
         coordinator is not None and (coordinator.record.node, node) in find_blocked_joiners(view) & view.blocked_pairs

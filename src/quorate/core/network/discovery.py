@@ -1,7 +1,7 @@
-"""Discover the networks that connect the nodes, from their network adapter statuses (behaviours 01 §5.5).
+"""Discover the networks that connect the nodes, from the adapters that they report (behaviours 01 §5.5).
 
-`discover_networks` compares the statuses with the stored records, and returns the records that must be written. No
-network or address is ever deleted: the last known address of a node is the best guess for its next one.
+Discovery only adds and updates records. It never deletes a network or an address, because a node that is down will
+probably return with its last known address.
 """
 
 from __future__ import annotations
@@ -46,13 +46,13 @@ class _Sighting(MutableState):
 
 
 def virtual_ips(view: ClusterView) -> frozenset[str]:
-    """Return the virtual IPs: all property values of resources that are IP addresses."""
+    """Return every IP address that appears as the value of a resource property. These count as virtual IPs."""
     values = (value for known in view.resources.values() for value in known.record.properties.values())
     return frozenset(address for value in values if isinstance(value, str) and (address := _address(value)))
 
 
 def reportable_adapters(view: ClusterView, adapters: Iterable[AdapterStatus]) -> tuple[AdapterStatus, ...]:
-    """Return a node's network adapters without virtual IPs, the etcd overlay's and link-local addresses."""
+    """Return the adapters with only the node's own addresses: no virtual, link-local or etcd overlay addresses."""
     vips = virtual_ips(view)
     fabric = _fabric(view)
     found = []
@@ -92,7 +92,7 @@ def _is_reportable(text: str, vips: frozenset[str], fabric: Subnet | None) -> bo
 
 
 def networks_without_heartbeats(view: ClusterView) -> tuple[str, ...]:
-    """Return the names of the networks that carry no heartbeats, because of their role or because it is unknown."""
+    """Return the names of the networks that are not used for heartbeats, such as client-only networks."""
     recorded = {known.record.name: known.record.carries_heartbeats for known in view.networks.values()}
     given = view.cluster_spec.client_networks
     return tuple(sorted({name for name, carries in recorded.items() if not carries} | given.keys() - recorded.keys()))
@@ -104,7 +104,7 @@ def network_metrics(view: ClusterView) -> dict[str, int]:
 
 
 def timings_of(cluster: ClusterSpec) -> Timings:
-    """Return the cluster's same-subnet timings: its timing profile plus any heartbeat overrides."""
+    """Return the heartbeat and lease timings for nodes in one subnet: the timing profile plus any overrides."""
     return heartbeat_settings_of(cluster).timings()
 
 

@@ -1,12 +1,11 @@
 """Pause the heartbeats between two nodes while no lease and no vote depends on them (decision 0268).
 
-The pause (a *rest*) begins as soon as one of the peer's heartbeats has arrived on all networks and confirms that it
-receives ours. Meanwhile the peer does not time out. When the pause ends, this node sends heartbeats at the usual
-interval again. The peer replies to each immediately, so a healthy pair pauses again after one round trip. A pair with a
-fault never does.
+A pause begins once heartbeats have passed in both directions, and the peer's have arrived on all networks. The peer
+does not time out during the pause. Afterwards this node sends heartbeats again, and the pair pauses again as soon as
+the peer's replies show that all paths work.
 
-Each node decides alone, and always replies on request. So two nodes need not agree on anything. The sentinel loads this
-module, so it uses the standard library only.
+Each node decides alone, so the two nodes need not agree. This module runs in the sentinel (the process that enforces
+the node's lease), and so may use only the standard library.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ class HeartbeatPauseTracker:
     """Tracks the peers whose heartbeats are currently paused. Times are seconds since this node booted."""
 
     def __init__(self, node: int, ignore_silence: Callable[[Peer, float], None]) -> None:
-        """`ignore_silence` is called with a peer and the time until which its missing heartbeats are ignored."""
+        """`ignore_silence(peer, until)` is a callback that suspends the peer's heartbeat timeout until `until`."""
         self._node, self._ignore_silence = node, ignore_silence
         self._resting: dict[int, tuple[Peer, float]] = {}
         """For each node whose heartbeats are paused: its incarnation, and the end of the pause."""
@@ -33,13 +32,13 @@ class HeartbeatPauseTracker:
         return node in self._resting
 
     def may_pause(self, order: Order, peer: Peer) -> bool:
-        """Return True if heartbeats with `peer` may pause: the daemon allows it, and neither node is coordinator."""
+        """Return True if the daemon's `order` lets heartbeats with `peer` pause, and neither node leads the cluster."""
         return order.coordinator not in (self._node, peer.node) and peer in order.may_rest
 
     def record_heartbeat(self, heartbeat: Heartbeat, network: str, networks: Collection[str], now: float) -> bool:
-        """Record the arrival of a heartbeat. Return True if it has just shown that all paths to its sender work.
+        """Record a heartbeat. Return True if it completes the evidence that all paths to its sender work.
 
-        A new heartbeat ends the sender's pause, so that a network that does not deliver it is noticed.
+        A new heartbeat ends the pause with its sender, so that a network that fails to deliver it is detected.
         """
         node = heartbeat.sender.node
         newest, missing = self._awaited.get(node) or (None, set())
@@ -54,7 +53,7 @@ class HeartbeatPauseTracker:
         return was_last and self._node in heartbeat.heard
 
     def pause(self, peer: Peer, until: float) -> None:
-        """Pause the heartbeats with `peer`. They are due to be requested again at `until`."""
+        """Pause the heartbeats with `peer` until the time `until`."""
         self._resting[peer.node] = peer, until
         self._ignore_silence(peer, float("inf"))
 
@@ -69,14 +68,14 @@ class HeartbeatPauseTracker:
             self.resume(node, now)
 
     def apply_order(self, order: Order, now: float) -> bool:
-        """Resume heartbeats with peers that the daemon's new order does not let pause. Return True if there are any."""
+        """End the pauses that the daemon's new instructions (`order`) do not allow. Return True if any has ended."""
         needed = [node for node, (peer, _) in self._resting.items() if not self.may_pause(order, peer)]
         for node in needed:
             self.resume(node, now)
         return bool(needed)
 
     def resume_on_fault(self, working: AbstractSet[object]) -> None:
-        """End all heartbeat pauses if anything has left the set `working`: one fault often affects several paths."""
+        """End all pauses if an item of the previous `working` set is gone, since one fault can affect many paths."""
         previous, self._working = self._working, working
         if not previous <= working:
             self._resting = {node: (peer, 0.0) for node, (peer, _) in self._resting.items()}

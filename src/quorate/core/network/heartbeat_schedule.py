@@ -1,10 +1,9 @@
-"""Decide when a node sends its regular heartbeats, so that all nodes of a cluster wake up at the same times.
+"""Schedule a node's heartbeats in phase with those of the other nodes, to minimize wakeups (decision 0199).
 
-The coordinator sends by its timer. Every other node sends half an interval after it has received the coordinator's
-heartbeat, or by its timer if none arrives. So a node wakes about twice per interval, and a piggybacked acknowledgement
-is only half an interval old (decision 0199).
+The coordinator (the cluster's leader) sends by its own timer. Every other node sends half an interval after the
+coordinator's heartbeat arrives, or by its own timer if none arrives.
 
-The sentinel loads this module, so it uses the standard library only.
+This module runs in the sentinel (the process that enforces the node's lease), and so may use only the standard library.
 """
 
 from __future__ import annotations
@@ -25,16 +24,16 @@ class HeartbeatSchedule:
         return min(self._due_at.values())
 
     def take_due(self, now: float, *, all_peers: bool) -> frozenset[float]:
-        """Return the intervals whose heartbeats are due, or all intervals, and restart their timers."""
+        """Return the heartbeat intervals whose timers are due, and restart those. With `all_peers`, all are due."""
         due = frozenset(interval for interval, at in self._due_at.items() if all_peers or at <= now)
         for interval_s in due:
             self._due_at[interval_s] = now + interval_s
         return due
 
     def align_to(self, coordinator: int, now: float) -> None:
-        """Schedule the next heartbeats half an interval after the coordinator's, which has just arrived.
+        """Schedule the next heartbeats half an interval after the one that has just arrived from `coordinator`.
 
-        No heartbeat is delayed by more than a quarter of the interval, so the phase shift causes no suspicion.
+        No heartbeat is delayed by more than a quarter of the interval, so that peers do not suspect this node.
         """
         interval_s = self._paces.of(coordinator).heartbeat_s
         self._due_at[interval_s] = min(now + interval_s / 2, self._due_at[interval_s] + interval_s / 4)

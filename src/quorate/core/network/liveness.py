@@ -1,6 +1,6 @@
 """Track the heartbeats that arrive from each peer on each network, and detect unreachable peers.
 
-Time in which the sentinel process itself was stalled is not held against the peers (`record_stall`).
+Time during which the local process was stalled does not count toward the peers' timeouts (`record_stall`).
 """
 
 from __future__ import annotations
@@ -78,14 +78,14 @@ class PeerMonitor:
         self._due = 0.0
 
     def ignore_silence(self, peer: Peer, until: float) -> None:
-        """Ignore missing heartbeats of a paused peer until `until`. This never delays suspecting a monitored peer."""
+        """Keep a paused peer in `heard` until `until`. The timeouts of monitored peers are not extended."""
         if peer in self._latest_heartbeats:
             self._latest_heartbeats[peer].excused_until = until
 
     def record_stall(self, for_s: float, now: float) -> None:
         """Extend the peers' heartbeat timeouts by the `for_s` seconds for which this process was stalled.
 
-        They are not restarted, because a machine that is short of CPU time stalls the process repeatedly.
+        The timeouts are not reset, because repeated stalls would then prevent any peer from timing out.
         """
         self._watched = {peer: min(now, self._last(peer) + for_s) for peer in self._watched}
         self._due = 0.0
@@ -110,7 +110,7 @@ class PeerMonitor:
         return max(self._watched.get(peer, 0.0), peer_heartbeat.at if peer_heartbeat else 0.0)
 
     def latest_heartbeats(self) -> tuple[tuple[Heartbeat, float], ...]:
-        """Return the latest heartbeat of every known peer and incarnation, with the time when it arrived."""
+        """Return the latest heartbeat of each known peer, with its arrival time. A restarted peer can appear twice."""
         return tuple(
             (peer_heartbeat.heartbeat, peer_heartbeat.at) for peer_heartbeat in self._latest_heartbeats.values()
         )
@@ -124,10 +124,10 @@ class PeerMonitor:
         }
 
     def alive_networks(self, node: int, now: float) -> tuple[str, ...]:
-        """Return the networks that deliver the heartbeats of `node`, the most recent first.
+        """Return the networks that deliver the heartbeats of `node`, the most recently active first.
 
-        A network that misses heartbeats which another one delivers times out sooner than the node as a whole. So
-        connections can move to another network while they still retry.
+        A network that misses heartbeats while another still delivers them is dropped after a shorter timeout. This lets
+        TCP connections be rerouted before they fail.
         """
         latest_heartbeats = [
             peer_heartbeat for peer, peer_heartbeat in self._latest_heartbeats.items() if peer.node == node

@@ -99,7 +99,7 @@ def _has_link(view: ClusterView, interface: NetworkInterface) -> bool:
 
 
 def _reported_peers(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] | None:
-    """Return the peers whose heartbeats `node` receives on the network, plus newer members; None if unreported."""
+    """Return the peers that `node` receives on the network, or that joined after its report; None if no report."""
     known = view.paths.get(node)
     member = view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:

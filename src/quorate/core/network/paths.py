@@ -1,14 +1,13 @@
-"""Measure every path to every peer: when it last worked, its round-trip time, and its losses (behaviours 02 §4.1).
+"""Measure the latency and loss of each path, meaning one network to one peer (behaviours 02 §4.1).
 
-The sentinel loads this module, so it uses the standard library only.
+A path is lost when no heartbeat has arrived on it for the failure detection timeout. It works again as soon as the next
+heartbeat arrives. A new path counts as working until its first timeout.
 
-A path is lost if no heartbeat came over it for the suspicion time, and works again as soon as the next one arrives. A
-new path counts as working until the suspicion time has passed. Round-trip times are measured with heartbeats
-(`core.network.sessions`).
+A path can deliver heartbeats but drop large packets, for example because of an MTU mismatch. Connections of etcd hang
+on such a path. So every eighth heartbeat is followed by an MTU-sized probe. A path counts as losing large packets if
+three consecutive probes are lost in either direction.
 
-A path can carry heartbeats and drop every large packet, for example if one switch port has a smaller MTU than the
-adapters. Connections of etcd hang on such a path. So every eighth heartbeat is followed by an MTU-sized datagram. If
-three of these in a row do not arrive, in either direction, the path counts as one that loses large packets.
+This module runs in the sentinel (the process that enforces the node's lease), and so may use only the standard library.
 """
 
 from __future__ import annotations
@@ -56,7 +55,7 @@ class PathState(NamedTuple):
 def has_path_recovered(before: Iterable[PathState], now: Iterable[PathState]) -> bool:
     """Return True if a heartbeat path that was lost in `before` works in `now`.
 
-    Machines behind the fault may then have stale ARP entries for the virtual IPs.
+    Machines that were cut off by the fault may then have stale ARP entries for the virtual IPs.
     """
     lost = {(path.node, path.network) for path in before if not path.heard}
     return any(path.heard and (path.node, path.network) in lost for path in now)
@@ -112,7 +111,7 @@ class PeerPaths:
         self._networks: dict[int, tuple[str, ...]] = {}
 
     def ignore_silence(self, node: int, until: float) -> None:
-        """Ignore missing heartbeats of `node` until `until`; infinity while its heartbeats are paused."""
+        """Ignore missing heartbeats of `node` until the time `until`, which is infinite during a heartbeat pause."""
         self._excused_until[node] = until
         (self._resting.add if until == math.inf else self._resting.discard)(node)
 
@@ -138,7 +137,7 @@ class PeerPaths:
     def heard(self, node: int, network: str, start: int, serial: int, now: float) -> bool:
         """Record a heartbeat. Return True if the path was lost until now.
 
-        `start` is the start time of the sender's sentinel, whose serial numbers restart with it.
+        `start` is the start time of the sending process. When it changes, the serial numbers begin again.
         """
         path = self._paths.get((node, network))
         if path is None:
@@ -162,13 +161,13 @@ class PeerPaths:
         return found
 
     def record_datagram(self, node: int, network: str, now: float) -> None:
-        """Record that a datagram of the peer arrived, whether or not the datagram proves that the peer is alive."""
+        """Record that any datagram arrived from `node`, even one that is too old to show that the node is alive."""
         path = self._paths.get((node, network))
         if path is not None:
             path.received_at = now
 
     def is_any_late(self, now: float) -> bool:
-        """Return True if a path is not lost yet, but its heartbeats are so late that routes may have to move."""
+        """Return True if a path's heartbeats are late enough to reroute etcd, but the path is not lost yet."""
         return any(
             not path.lost and self._silent_s(node, path.at, now) >= self._paces.of(node).path_timeout_s
             for node, _, path in self._active_paths()
@@ -263,7 +262,7 @@ class PeerPaths:
     def _losses(self, node: int, path: _Path, now: float, last_at: float) -> tuple[int, int]:
         """Return how many recent heartbeats should have arrived on a path, and how many of them are missing.
 
-        The total comes from the serial numbers on any path or, if none delivers, from the elapsed time.
+        The expected count comes from the peer's serial numbers, plus the heartbeats that are overdue on all paths.
         """
         heartbeat_s = self._paces.of(node).heartbeat_s
         if not path.serials:

@@ -1,11 +1,10 @@
 """Choose the network over which etcd's connections reach each peer (design §3).
 
-A route uses the working network with the lowest metric, and among equal networks the first by name. So both nodes of a
-pair choose the same one, as a strict reverse path filter and a stateful firewall require.
+A route uses the working network with the lowest metric; ties are broken by name. So both ends choose the same network,
+as strict reverse path filtering and stateful firewalls require.
 
-A route returns to a better network only after that has worked for some time, so that an unstable network does not make
-it flap. A network that loses large packets is used only if no other one works, because connections would hang on it
-although heartbeats pass.
+To avoid flapping, a route returns to a better network only after that network has worked for some time. A network that
+loses large packets is a last resort, because connections would hang on it.
 """
 
 from __future__ import annotations

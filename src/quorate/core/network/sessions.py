@@ -1,21 +1,18 @@
 """Protect heartbeats against replay, and detect two machines that claim to be one node (design §4).
 
-A sentinel draws a random session number when it starts. A datagram names the session of its sender and that of its
-receiver. A datagram from node A to node B also contains an *echo*: the send time of the newest heartbeat that A has
-received from B, and for how long A has held it. All times are compared on the receiver's clock, because clocks drift
-apart, and a paused guest's clock stays behind permanently.
+A *session* is one run of a node's heartbeat process, identified by a random number. Each datagram names the sessions of
+its sender and its receiver. It also carries an *echo*: the send time of the receiver's newest heartbeat, and how long
+the sender has held that heartbeat. So the receiver can compute the round-trip time on its own clock.
 
-- A datagram shows that the peer is alive only if the echo left this node within the suspicion timeout, excluding the
-  time for which the peer held it. So a replayed or delayed datagram proves nothing.
-- Another session replaces a peer's current one only with an echo that is newer than all echoes of the current session,
-  and was sent within the suspicion timeout. A replaced session can return in the same way. So a clone of a machine
-  cannot lock out the original.
-- A session of another boot is rejected until the current session has sent nothing for the suspicion timeout, because a
-  reboot takes time.
-- If two sessions are alive at once, two machines claim to be the same node. The one whose incarnation is in etcd is
-  accepted for as long as it is alive.
+- A datagram shows that the peer is alive only if the round-trip time is within the failure detection timeout. So a
+  replayed or delayed datagram has no effect.
+- Another session replaces a peer's current session only if its echo is recent, and newer than all echoes of the current
+  session. A replaced session can return in the same way, so a cloned machine cannot lock out the original.
+- A session with another boot id is rejected until the current session has timed out, because a real reboot takes time.
+- If two sessions are alive at once, two machines claim to be the same node. The machine that is registered in etcd
+  wins.
 
-The sender's address is ignored, because nodes get new addresses.
+The sender's IP address is ignored, because a node's addresses can change.
 """
 
 from __future__ import annotations
@@ -48,7 +45,7 @@ class Envelope(NamedTuple):
 
 
 class SenderIdentity(NamedTuple):
-    """The incarnation and the boot id of the machine that sent a heartbeat."""
+    """Identifies the sender of a heartbeat: its boot id, and the id of its current membership (incarnation)."""
 
     incarnation: str
     boot_id: str
@@ -92,7 +89,7 @@ class _Peer:
 
 
 class PeerSessions:
-    """Tracks each peer's current heartbeat session, rejecting replays and duplicates. Times are since boot."""
+    """Tracks each peer's heartbeat session, and rejects replays and duplicates. Times are seconds since boot."""
 
     def __init__(self, own: int) -> None:
         self.own = own
@@ -161,9 +158,9 @@ class PeerSessions:
         return self._check_other_session(peer, envelope, node, sender_identity, sent_at, network, now, suspicion_s)
 
     def accept_acknowledgement(self, envelope: Envelope, node: int, network: str) -> bool:
-        """Return True if an acknowledgement from `node` is no replay, and comes from its accepted session.
+        """Return True if an acknowledgement is not a replay, and comes from the accepted session of `node`.
 
-        Its age does not matter, because it renews a lease from the time at which its heartbeat was sent.
+        A late acknowledgement is safe, because the lease is counted from when the acknowledged heartbeat was sent.
         """
         peer = self._peers.get(node)
         session = peer.sessions.get(envelope.session) if peer is not None else None
@@ -266,16 +263,16 @@ class PeerSessions:
 
     @staticmethod
     def _required_silence_s(peer: _Peer, envelope: Envelope, now: float, suspicion_s: float) -> float:
-        """Return for how long the current session must send nothing before the sender's session may replace it.
+        """Return how long the current session must be silent before the session in `envelope` may replace it.
 
-        A machine rejected as a duplicate waits longer, because the sentinel of the other may only be restarting.
+        A rejected duplicate must wait longer, because the original's heartbeat process may only be restarting.
         """
         session = peer.sessions.get(envelope.session)
         waits = session is not None and session.refused and _is_claimed_twice(peer, now)
         return max(suspicion_s, DUPLICATE_NODE_EXPIRY_S) if waits else suspicion_s
 
     def _prefers(self, node: int, other: _Session, current: _Session) -> bool:
-        """Return True if `other` must replace the live `current` session, because etcd has its incarnation."""
+        """Return True if `other` must replace the live session `current`: only `other` is registered in etcd."""
         recorded = self.recorded.get(node)
         return (
             recorded is not None

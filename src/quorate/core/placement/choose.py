@@ -1,8 +1,6 @@
-"""Choose the node that should own a group, with a reason for every node (behaviours 03 §8.2 and §9).
+"""Choose the node that should own a group, and explain each node's rank (behaviours 03 §8.2 and §9).
 
-`filters` removes the nodes that cannot own the group, and `ranking` sorts the others. The reason of the best candidate
-is the rule by which it is better than the second candidate. The reason of every other candidate is the first rule by
-which it is worse than the best candidate. The same state of the cluster always gives the same choice.
+`filters` removes the nodes that cannot own the group, and `ranking` sorts the rest. The choice is deterministic.
 """
 
 from __future__ import annotations
@@ -93,7 +91,7 @@ def _ordered(
 
 
 def _rank_reason(applied: list[RankingRule], able: list[int], order: list[int], rank: int) -> Reason:
-    """Return the rule by which the best candidate beats the second, or by which another loses to the best."""
+    """Return why the candidate at `rank` loses to the best one. For the best, return why it beats the second."""
     at = order[rank]
     node = able[at]
     if len(order) == 1:
@@ -110,7 +108,7 @@ def _rank_reason(applied: list[RankingRule], able: list[int], order: list[int], 
 def placement_violation(
     state: ClusterView | PlacementState, group: GroupSpec, node: int, *, runs: bool | None = None
 ) -> Reason | None:
-    """Return the reason that forbids `node` to own the group now, or None. `runs` is as in `choose_node`."""
+    """Return why `node` may not own the group now, or None. `runs` says whether the group would be online."""
     view, wall_s = (state.view, state.wall_s) if isinstance(state, PlacementState) else (state, 0.0)
     found = node_obstacle(view, node, wall_s)
     if found is not None:

@@ -61,7 +61,7 @@ def allowed_nodes(members: dict[str, ResourceSpec]) -> frozenset[int] | None:
 
 
 def possible_owner_violation(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return a reason with the first resource for which the node is not a possible owner; None if there is none."""
+    """Return a reason naming the first resource of the group that may not run on `node`; None if all may."""
     for resource in placement_state.view.resources_of.get(group.id, {}).values():
         if resource.possible_owners and node not in resource.possible_owners:
             return Reason(code="not_possible_owner", node=node, subject=resource.name)
@@ -69,13 +69,13 @@ def possible_owner_violation(placement_state: PlacementState, group: GroupSpec, 
 
 
 def enforces_anti_affinity(placement_state: PlacementState, group: GroupSpec) -> bool:
-    """Return True if the group's anti-affinity is a hard constraint: it stays offline rather than violate it."""
+    """Return True if the group must stay offline rather than violate its anti-affinity."""
     everywhere = placement_state.view.cluster_spec.cluster_enforced_anti_affinity
     return bool(group.anti_affinity_class_names) and (group.anti_affinity_enforced or everywhere)
 
 
 def anti_affinity_conflict(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return a reason if a group with a shared anti-affinity class is on the node or in its domain; else None."""
+    """Return a reason if `node` or its fault domain has a group with the same anti-affinity class; else None."""
     names, level = group.anti_affinity_class_names, group.separation_level
     if not names or not placement_state.count_at_location(group, node, level, ANTI_AFFINITY, names):
         return None
@@ -98,7 +98,7 @@ def enforced_anti_affinity_conflict(placement_state: PlacementState, group: Grou
 
 
 def incompatible_groups(placement_state: PlacementState, group: GroupSpec) -> list[str]:
-    """Return the groups with which `group` must not be colocated, because of its settings or of theirs."""
+    """Return the groups that must not share a node with `group`, because either side enforces anti-affinity."""
     own = enforces_anti_affinity(placement_state, group)
     found = {
         other
@@ -110,7 +110,7 @@ def incompatible_groups(placement_state: PlacementState, group: GroupSpec) -> li
 
 
 def affinity_nodes(placement_state: PlacementState, group: GroupSpec) -> frozenset[int]:
-    """Return the nodes, except those being evacuated, that host groups in an affinity class of `group`."""
+    """Return the nodes that host a group sharing an affinity class with `group`, except nodes being evacuated."""
     names = group.affinity_class_names
     if not names:
         return frozenset()
@@ -126,7 +126,7 @@ def affinity_nodes(placement_state: PlacementState, group: GroupSpec) -> frozens
 
 
 def _is_evacuating(placement_state: PlacementState, node: int) -> bool:
-    """Return True if `node` is being evacuated. Affinity ignores such a node, so that one group can go first."""
+    """Return True if all groups are leaving `node`. Affinity ignores such a node, or no group could leave first."""
     found = placement_state.barred.get(node)
     return found is not None and found.code in EVACUATION_CODES
 
@@ -142,7 +142,7 @@ def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: 
 
 
 def missing_capacity(placement_state: PlacementState, group: GroupSpec, node: int) -> dict[str, int]:
-    """Return the remaining amount of each kind of capacity that is insufficient for the group on `node`."""
+    """Return the free amount of each kind of capacity of which `node` has too little for the group."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
     own = placement_state.occupancy.allocation(group.id)
     found: dict[str, int] = {}

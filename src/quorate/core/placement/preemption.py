@@ -1,11 +1,10 @@
-"""Choose the groups to preempt for a group of higher priority (behaviours 03 §11).
+"""Choose the groups to stop, so that a group of higher priority has enough capacity (behaviours 03 §11).
 
-Groups are preempted only if a node has too little capacity. The best node is chosen as if capacity were unlimited. On
-this node, groups of lower priority go on hold, the lowest first, until the group fits. Groups that are already on hold
-there, or are leaving, count as gone.
+Nodes are ranked as if capacity were unlimited. On the chosen node, groups of lower priority are stopped, the lowest
+first, until the new group fits. The capacity of groups that are already being stopped or moved counts as free.
 
-Groups with which the new group must be colocated are not preempted, and one of them must stay on the node. If all of
-them left, the new group could not run there, and groups would have to be preempted again elsewhere.
+Groups with which the new group must be colocated are never preempted. At least one of them must stay on the node, or
+the new group could not run there.
 """
 
 from __future__ import annotations

@@ -1,9 +1,7 @@
 """Rank the nodes that may own a group: the first rule by which two nodes differ decides which is better.
 
-Every rule that applies to the group gives each node a score; lower is better. The order of the rules is: no stalled
-replica, checks, anti-affinity, affinity, away from the primary, preferred owners, site, last owner, spread, fault
-domains, capacity or number of groups, node number. The node number is the final tiebreaker, so the result is
-deterministic.
+Each rule gives each node a score; lower is better. `ranking_rules` lists the rules in order. The node number is the
+final tiebreaker, so the result is deterministic.
 """
 
 from __future__ import annotations
@@ -112,7 +110,7 @@ def _fault_domain_rules(placement_state: PlacementState, group: GroupSpec, nodes
 
 
 def preferred_site(placement_state: PlacementState, group: GroupSpec, owner: int) -> str | None:
-    """Return the preferred site of the group; None if there is only one site, or if no site is preferred."""
+    """Return the site that the group prefers, by default that of `owner`; None if there is only one site."""
     if not placement_state.several_sites:
         return None
     named = group.preferred_site or placement_state.view.cluster_spec.preferred_site
@@ -120,7 +118,7 @@ def preferred_site(placement_state: PlacementState, group: GroupSpec, owner: int
 
 
 def utilization_after(placement_state: PlacementState, group: GroupSpec, node: int) -> int:
-    """Return the node's utilization with the group, in thousandths of its scarcest kind of capacity."""
+    """Return how full `node` would be with the group on it, in per mille of its most heavily used capacity."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
     own = placement_state.occupancy.allocation(group.id)
     counted = own is not None and own.node == node

@@ -8,9 +8,9 @@ from quorate.model.resources.workload import GroupSpec, Reason
 
 
 def reads_replicas(view: ClusterView, group: GroupSpec) -> bool:
-    """Return True if the group must run where it can read from another group's replicas (`reads_from`).
+    """Return True if the group must run on a node with a replica of another group's data (`reads_from`).
 
-    A group that has replicas itself is exempt. Otherwise it could read from itself, and would move forever.
+    Always False for a group that has replicas itself, because such a group could end up moving endlessly.
     """
     own = view.resources_of.get(group.id, {}).values()
     return bool(group.reads_from) and not any(spec.is_replicated for spec in own)

@@ -32,10 +32,10 @@ def durability_policy_of(view: ClusterView, spec: ResourceSpec) -> DurabilityPol
 
 
 def replica_nodes(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
-    """Return the nodes that should have a replica: the owner of the group, and as many others as `standbys` says.
+    """Return the nodes that should have a replica: the group's owner, and `spec.standbys` other nodes.
 
-    The preferred owners of the group come first, then the nodes with the lowest numbers. Whether a node is up does not
-    matter, because each new replica needs a full resync.
+    Preferred owners are chosen first, then the nodes with the lowest numbers. A node that is down stays in the set,
+    because replacing it would require a full resync.
     """
     owners = possible_owner_nodes(view, spec)
     group, assignment = view.groups.get(spec.group), view.assignments.get(spec.group)
@@ -48,9 +48,9 @@ def replica_nodes(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
 
 
 def has_replica(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
-    """Return True if the node should have a replica of the resource, or may hold acknowledged changes.
+    """Return True if the node should have a replica of the resource, or may hold acknowledged writes.
 
-    Before the resource's data is initialized, any possible owner may hold some.
+    Until the cluster has set up replication, this is True for every possible owner.
     """
     known = view.replication.get(spec.id)
     may_have_data = node in possible_owner_nodes(view, spec) if known is None else known.record.relies_on(node)
@@ -72,7 +72,7 @@ def lag_of(view: ClusterView, spec: ResourceSpec, node: int) -> Lag | None:
 
 
 def is_far_behind(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
-    """Return True if a node's replica is stalled or has a large lag, so that choosing a primary would wait for it."""
+    """Return True if the node's replica is stalled or has a large replication lag."""
     status, lag = view.replicas.get(spec.id, {}).get(node), lag_of(view, spec, node)
     return (status is not None and bool(status.record.details.stall)) or (lag is not None and lag.is_large)
 

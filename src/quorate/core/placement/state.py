@@ -1,7 +1,6 @@
-"""Keep the state of the cluster that placement needs, while a batch of decisions is made.
+"""Hold the cluster state that is needed to place groups: the available nodes, their sites, and their loads.
 
-The state contains the nodes that take groups, the sites, and the counts of groups as they will be after the batch.
-Values that are the same for every group are calculated only once.
+The loads are updated after each placement decision, so that later decisions in the same batch take it into account.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ class PlacementState:
     """Cluster state for placement: available nodes and loads, updated as a batch of decisions is made."""
 
     def __init__(self, view: ClusterView, wall_s: float = 0.0) -> None:
-        """Create the placement state. Maintenance that expired before `wall_s` is ignored; none if it is 0.0."""
+        """Create the placement state. `wall_s` tells which node maintenance has expired; with 0.0, none has."""
         self.view = view
         self.wall_s = wall_s
         self.occupancy = Occupancy(view.occupancy)
@@ -57,7 +56,7 @@ class PlacementState:
         return len(set(self.sites.values())) > 1
 
     def location_of(self, node: int, level: SeparationLevel) -> tuple[object, ...]:
-        """Return the location of a node at a separation level: the node itself, its fault domain, or its site."""
+        """Return a key that identifies the node, its fault domain or its site, as selected by `level`."""
         match level:
             case "node":
                 return (node,)
@@ -85,7 +84,7 @@ class PlacementState:
     def count_by_location(
         self, group: GroupSpec, kind: str, names: tuple[str, ...], places: Mapping[int, object]
     ) -> Counter[object]:
-        """Return, for each location in `places`, how many other groups there are in one of the classes `names`."""
+        """Count, for each location in `places`, the other groups that have one of the placement classes `names`."""
         own, found = self.occupancy.allocation(group.id), Counter[object]()
         for name in names:
             entry = (kind, name.casefold())
@@ -97,7 +96,7 @@ class PlacementState:
     def count_at_location(
         self, group: GroupSpec, node: int, level: SeparationLevel, kind: str, names: tuple[str, ...]
     ) -> int:
-        """Return how many other groups in one of the classes `names` share the node, fault domain or site of `node`."""
+        """Count the other groups of the placement classes `names` in the node, fault domain or site of `node`."""
         own = self.occupancy.allocation(group.id)
         count = 0
         for other, load in self._loads_at_location(node, level):
@@ -127,7 +126,7 @@ class PlacementState:
         return found
 
     def drain_limit_reached(self, node: int) -> bool:
-        """Return True if as many groups are leaving `node` at the same time as the drain limit allows."""
+        """Return True if the maximum number of concurrent moves away from `node` is reached."""
         limit = self.view.cluster_spec.drain_limit
         return bool(limit) and self._leaving_counts[node] >= limit
 

@@ -1,1 +1,1 @@
-"""Rules for the key-value data and locks that the users' programs in a group share."""
+"""Manage the key-value data and locks that are shared by user programs running in the same group."""

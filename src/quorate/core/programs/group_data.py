@@ -1,4 +1,4 @@
-"""Validate and apply writes to a group's shared key-value data and node attributes, made by users' programs."""
+"""Validate and apply user programs' writes to their group's shared key-value data and node attributes."""
 
 from __future__ import annotations
 
@@ -64,8 +64,8 @@ def apply_attribute_write(
 ) -> GroupData | Problem:
     """Return a group's shared data with a node attribute set, or a `Problem` if a size limit is exceeded.
 
-    A value of None deletes the attribute. For a transient attribute, `incarnation` is the node's current incarnation;
-    otherwise it is empty. Transient attributes whose incarnation is not in `incarnations` are deleted.
+    A value of None deletes the attribute. A non-empty `incarnation` (the id of the node's current membership) makes the
+    attribute transient: a later write deletes it once that id is no longer in `incarnations`.
     """
     if request in data.writes:
         return data

@@ -1,7 +1,7 @@
-"""Track which resource holds each lock of its group.
+"""Track the named locks that the resources of a group share.
 
-A lock lives only as long as its holder runs, and all resources of a group run on one node. So locks are not stored: the
-daemon knows the locks that it has granted, and a restarted daemon learns them from the resource hosts.
+A lock is released when its holder stops, and all resources of a group run on one node. So locks are kept in memory
+only. A restarted daemon learns them again from the processes that run the resources.
 """
 
 from __future__ import annotations

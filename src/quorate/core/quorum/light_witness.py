@@ -1,21 +1,18 @@
-"""Decide which of two voters may continue alone with a light witness, and when (design §3).
+"""Decide which of two nodes may continue alone when they lose contact, using a light witness (design §3).
 
-The record on the witness says *both*, or it names one node. While it says *both*, every commit needs both etcd members.
-So each node has all changes, and the node that replaces the record first may continue alone. If the record names one
-node, that node may have changes that the other lacks. So the other node must never continue alone, and only the named
-node writes the record.
+A light witness is a tie-breaker without an etcd member: one record in a file or an object store. The record says
+*both*, or names one node. While it says *both*, both nodes have all changes, and the first node to write its name into
+the record wins. A named node may have changes that its peer lacks. So only the named node may continue alone or write
+the record.
 
-The node that may continue alone (the winner) keeps its etcd member running. An empty *temporary member* takes the place
-of the other node's member, until the winner is elected and has removed that member. With two voters, every majority
-contains the winner itself, so the temporary member cannot cause a split brain.
+The winner regains etcd quorum by starting an empty *temporary member* in place of its peer's member, and then removes
+that member. Every majority of two voters includes the winner, so this cannot cause a split brain.
 
-Before the winner starts the temporary member, the witness must have *confirmed* that it replaced the record. The
-confirmation shows that no earlier write of the winner can still succeed. Without it, an earlier *both* could be applied
-late, and let the other node continue without the winner's changes.
+The winner starts the temporary member only after the witness has confirmed the write. Otherwise a delayed earlier write
+of *both* could still succeed, and let the peer continue without the winner's changes.
 
-The record returns to *both* only under two conditions. The other node must have reported that it applied its own vote.
-And the store must have committed a change after the named node knew of both votes, because that commit needed both
-members.
+The record returns to *both* only when the peer has all changes again. The peer must have reported that it votes, and
+etcd must have committed a change that needed both votes.
 """
 
 from __future__ import annotations
@@ -30,7 +27,7 @@ RECORD_ROLLED_BACK_MESSAGE: Final = "the record of the light witness is older th
 
 
 class WitnessInputs(LocalValue):
-    """One node's view of its etcd member, the other voter, and the tie-breaker record on the light witness."""
+    """One node's inputs to the two-node tie-break: the state of etcd, of its peer, and of the witness record."""
 
     node: int
     record: LightWitnessRecord | None
@@ -60,17 +57,17 @@ class WitnessInputs(LocalValue):
 
 
 class ReplaceWitnessRecord(LocalValue):
-    """Light-witness action: compare-and-swap the witness record, so that it names `holder`."""
+    """Tie-breaker action: compare-and-swap the record on the witness, so that it names `holder`."""
 
     holder: int
 
 
 class ContinueAlone(LocalValue):
-    """Light-witness action: regain etcd quorum with a temporary member, then remove the other node's member."""
+    """Action after winning the tie-break: regain etcd quorum alone, and remove the peer's etcd member."""
 
 
 class WitnessWait(LocalValue):
-    """Light-witness result: this node may neither write the witness record nor continue alone, because of `why`."""
+    """Tie-breaker action: wait. `why` says why this node may neither claim the witness nor continue alone."""
 
     why: str
 
@@ -79,16 +76,16 @@ LightWitnessStep = ReplaceWitnessRecord | ContinueAlone | WitnessWait
 
 
 def may_remove_other_vote(inputs: WitnessInputs) -> bool:
-    """Return True if this node may remove the other node's etcd vote in a cluster with a light witness.
+    """Return True if this node may remove its peer's etcd vote in a cluster with a file or object witness.
 
-    The witness record must name this node, and no earlier write of this node may still change it.
+    The witness record must name this node, and this node must have no unconfirmed write to that record.
     """
     named = inputs.record is not None and inputs.record.holder == inputs.node
     return inputs.leads and named and not inputs.doubt and inputs.voters == "both"
 
 
 class ArbitrationDelays(LocalValue):
-    """How long a node waits after losing the other voter before it tries to win the witness, in seconds."""
+    """The seconds that a node waits after losing contact with its peer, before it tries to claim the witness."""
 
     suspicion_s: float
     behind_s: float
@@ -98,10 +95,10 @@ class ArbitrationDelays(LocalValue):
 def light_witness_step(
     inputs: WitnessInputs, waiting_times: ArbitrationDelays, won: LightWitnessRecord | None
 ) -> LightWitnessStep | None:
-    """Return this node's next action in the light-witness tie-breaker protocol; None if there is none.
+    """Return this node's next action in the two-node tie-breaker protocol; None if there is nothing to do.
 
-    `won` is the witness record that this node has written to continue alone, once the witness has confirmed the write.
-    It is None again as soon as this node sends another write.
+    `won` is the record with which this node has claimed the witness. It is None until the witness has confirmed that
+    write, and again after this node has sent another write.
     """
     if not inputs.reached:
         return WitnessWait("the light witness does not respond") if not inputs.leads else None

@@ -1,4 +1,4 @@
-"""Derive from the cache which nodes should vote with a light witness, and what its record should say."""
+"""Answer questions about the light witness (a file or object-store tie-breaker) from the cluster state."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from quorate.model.quorum.light_witness import HOLDER_CLOSED, HOLDER_EITHER_NODE
 
 
 def should_give_up_vote(view: ClusterView, node: int) -> bool:
-    """Return True if `node` should have no vote in a cluster with a light witness.
+    """Return True if `node` should have no etcd vote in a cluster with a file or object-store witness.
 
-    A node gives up its vote if it is evicted, stops, gets a new etcd member, or has no weight. If a stopping node kept
-    its vote, a store with two voters would be blocked until the other node has won the record.
+    This applies if the node is stopping, is evicted, has weight 0, or needs its etcd member rebuilt. If a stopping node
+    kept its vote, etcd would be unavailable until the other node had won the tie-break.
     """
     intent, known = view.node_intent(node), view.nodes.get(node)
     return known is None or intent.stopping or must_remove_etcd_member(view, node) or known.record.weight == 0
 
 
 def desired_record_holder(view: ClusterView, node: int, other: int) -> int:
-    """Return the value that the witness record should hold. `other` is the second voter; 0 if there is none."""
+    """Return which node the witness record should name. `other` is the second voter; 0 if there is none."""
     if view.quorum_spec.model != "light_witness":
         return HOLDER_CLOSED
     if not other:
@@ -31,19 +31,19 @@ def desired_record_holder(view: ClusterView, node: int, other: int) -> int:
 
 
 def has_head_start(view: ClusterView, node: int, other: int) -> bool:
-    """Return True if `node` may race for the light witness first: it owns groups, or `other` owns none."""
+    """Return True if `node` may claim the witness without extra delay: it owns groups, or `other` owns none."""
     owners = {known.record.owner for known in view.assignments.values()}
     return node in owners or other not in owners
 
 
 def is_witness_unused(view: ClusterView) -> bool:
-    """Return True if every voter has reported that it does not use a light witness any more."""
+    """Return True if every voter has reported that it no longer uses the file or object-store witness."""
     statuses = [view.quorum_status(node) for node, known in view.nodes.items() if known.record.votes]
     return bool(statuses) and all(status is not None and status.stopped_using_witness for status in statuses)
 
 
 def may_continue_alone(view: ClusterView, node: int) -> bool:
-    """Return True if `node` reports that it reaches the light witness and could win it if its peer failed."""
+    """Return True if `node` reports that it reaches the witness and could win the tie-break if its peer failed."""
     status = view.quorum_status(node)
     known = view.nodes.get(node)
     allowed = (
@@ -56,7 +56,7 @@ def may_continue_alone(view: ClusterView, node: int) -> bool:
 
 
 def record_holder(view: ClusterView) -> int:
-    """Return the node that the light witness's record names, according to the nodes that are up; 0 if it names none."""
+    """Return the node that the witness record names as the only one allowed to continue alone; 0 if none."""
     statuses = (view.quorum_status(node) for node in sorted(view.nodes))
     return next(
         (
@@ -69,9 +69,9 @@ def record_holder(view: ClusterView) -> int:
 
 
 def is_record_converged(view: ClusterView) -> bool:
-    """Return True if every live voter has read the light witness's record and found the expected value.
+    """Return True if every live voter has read the expected value from the file or object-store witness.
 
-    With another quorum model, return True once the light witness was removed from the configuration.
+    If the quorum model uses no such witness, return True once the witness is removed from the configuration.
     """
     if view.quorum_spec.model != "light_witness":
         return view.quorum_spec.kind not in LIGHT_WITNESS_STORAGE_KINDS
@@ -84,7 +84,7 @@ def is_record_converged(view: ClusterView) -> bool:
 
 
 def light_witness_problem(view: ClusterView) -> str:
-    """Return a message that says why the light witness could not break a tie now; empty if it could."""
+    """Return why the file or object-store witness could not break a tie now; empty if it could."""
     named = HOLDER_EITHER_NODE
     for node in sorted(view.authority.voters & view.authority.up().keys()):
         status = view.quorum_status(node)

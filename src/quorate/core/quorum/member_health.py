@@ -1,8 +1,7 @@
-"""Decide whether a node's etcd member is healthy, and how fast its disk is (decision 0077).
+"""Detect that a node's etcd member is unresponsive, has a slow disk, or has corrupt data (decision 0077).
 
-A member has failed if it has not responded for `UNRESPONSIVE_AFTER_S`, which is longer than a start takes. A disk is
-slow if etcd's mean fsync time is too long in two consecutive intervals. The members' data is compared at the same
-revision; a difference means that one member is corrupt.
+A member is unresponsive after `UNRESPONSIVE_AFTER_S` without a response. A disk is slow if the mean fsync time reaches
+`SLOW_FSYNC_MS` in two consecutive intervals. Corruption is found by comparing the members' data hashes at one revision.
 """
 
 from __future__ import annotations
@@ -75,10 +74,10 @@ class MemberHealth:
 
 
 def compare_data_hashes(own: str, others: Mapping[str, str], voters: int) -> tuple[bool, str]:
-    """Compare this etcd member's data hash with the other voters'. Return (is corrupt, message).
+    """Compare this etcd member's data hash with the other voters' hashes. Return (is corrupt, message).
 
-    `others` maps each other voter's name to its hash. Only data that a majority shares is known to be right, because a
-    majority has every acknowledged change. The message is empty if this member has no difference to report.
+    `others` maps voter names to hashes. This member counts as corrupt only if a majority agrees on a different hash.
+    The message is empty if this member is in the majority, or if no hash differs.
     """
     if 2 * (1 + sum(digest == own for digest in others.values())) > voters:
         return False, ""  # a member that differs from the majority reports this itself
@@ -100,7 +99,7 @@ def find_failure_cause(lines: Iterable[str]) -> str:
 
 
 def find_corruption(lines: Sequence[str]) -> str:
-    """Return the log line with which etcd exited because of corrupt files; empty if a rebuild would not help."""
+    """Return the etcd log line that shows an exit due to corrupt files; empty if the exit had another cause."""
     if any(map(_NOT_CORRUPTION.search, lines)):
         return ""
     return _log_message(next(filter(_CORRUPTION.search, lines), ""))[:_DETAIL_LIMIT]

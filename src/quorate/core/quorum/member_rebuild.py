@@ -1,7 +1,7 @@
 """Decide whether a node may rebuild its etcd member without an operator (decisions 0130 and 0134).
 
-Two machines may claim to be one node, because one is a clone of the other. If one of them rebuilt the node's etcd
-member, it would take the member away from the other. So an operator must decide as long as that is possible.
+If a node's machine was cloned, a rebuild on one machine would take the etcd member away from the other. So there is no
+automatic rebuild while a clone may exist.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ DUPLICATE_NODE_DETECTION_S: Final = 60.0
 def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: float) -> str:
     """Return the reason that blocks an automatic rebuild of the node's etcd member; empty if nothing does.
 
-    `incarnation` is the incarnation of the calling machine, and `wall_s` is its wall-clock time.
+    `incarnation` identifies the calling machine's current membership, and `wall_s` is its wall-clock time.
     """
     up, status = view.authority.up(), view.adapters.get(node)
     if node not in up or up[node].record.incarnation != incarnation:
@@ -38,9 +38,9 @@ def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: flo
 
 
 def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec) -> NodeSpec | None:
-    """Return the other voter if `node` is one of exactly two and there is no quorum resource; else None.
+    """Return the other voter if `node` is one of exactly two voters and there is no witness; else None.
 
-    Every commit has then needed both votes (decision 0281).
+    In such a cluster, the other voter has every committed change (decision 0281).
     """
     voters = {spec.node: spec for spec in nodes if spec.votes}
     if quorum.kind or len(voters) != 2 or node not in voters or any(spec.vote_pending for spec in nodes):
@@ -49,9 +49,9 @@ def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec)
 
 
 def can_resync_member(other: Heard, seen: RaftLogPosition | None) -> bool:
-    """Return True if the only other etcd voter can resync an empty member. `seen` is its last known Raft log.
+    """Return True if the only other etcd voter can resync this node's wiped member.
 
-    A member that is still leader remembers the previous log of the empty member, and would make it exit.
+    The voter's Raft log must not be older than `seen`. It must also not be leader, or it would crash the wiped member.
     """
     is_complete = other.log is not None and not (seen is not None and other.log.is_older_than(seen))
     return is_complete and not (other.silent or other.refuses or other.log_led)

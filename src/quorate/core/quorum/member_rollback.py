@@ -1,9 +1,8 @@
 """Detect that the disk of a node's etcd member was rolled back, before the member starts (decision 0130).
 
-Every acknowledged change is on the disks of a majority of voters. If one of these disks is restored from an older
-image, a majority may lack the change, and could elect a leader without it. So every node remembers how long the Raft
-logs of the other members were, and queries the others before it starts its member. Heartbeats carry the query and the
-responses, because etcd may not be running at that time.
+If a voter's disk is restored from an older image, a majority may lack a committed change and elect a leader without it.
+So every node remembers the Raft log positions of its peers. Before a node starts its member, it asks the peers which
+position they last saw. This exchange uses heartbeats, because etcd may not be running.
 """
 
 from __future__ import annotations
@@ -40,10 +39,10 @@ class DelayStart(LocalValue):
 
 
 class LogAheadOfCluster(LocalValue):
-    """Decision: the local etcd member must not start, because the cluster continued without changes it has.
+    """Decision: the local etcd member must not start, because it has changes that the cluster has lost.
 
-    A majority of voters works, but it relies on a member whose disk was rolled back. If the local member started, it
-    would corrupt its data, or crash repeatedly. An operator must check the nodes first.
+    The current majority relies on a member whose disk was rolled back. If the local member started, it would corrupt
+    its data or crash repeatedly. An operator must check the nodes first.
     """
 
     of: tuple[int, ...]
@@ -73,8 +72,8 @@ def detect_local_rollback(
 ) -> LogRollback | None:
     """Return a rollback decision if the local Raft log is shorter than this node remembers; otherwise None.
 
-    Then only the etcd data directory was rolled back, not the rest of the node's state. Without this check, the cluster
-    could continue from the older disk, and the node would later wrongly conclude that its disk is ahead.
+    This detects a rollback of the etcd data directory alone. Undetected, it could make the cluster continue from the
+    older data.
     """
     return LogRollback((node,)) if remembered_log is not None and own.is_older_than(remembered_log) else None
 
@@ -84,8 +83,8 @@ def rollback_requiring_stop(
 ) -> LogRollback | None:
     """Return a rollback decision if the running etcd member must stop because its log was rolled back, or None.
 
-    `voters` is the number of all voters. If the member has a leader (`led`) and the majority needs it, it is too late:
-    stopping it would take etcd down, and bring no lost change back.
+    `voters` is the number of voters. The member keeps running if it has a leader (`led`) and quorum depends on it.
+    Stopping it then would take etcd down without recovering the lost changes.
     """
     older = detect_rollback(own, heard)
     if older is None or not led:
@@ -99,10 +98,10 @@ def has_majority_without_member(heard: Iterable[Heard], voters: int) -> bool:
 
 
 def seems_quorate_while_stopped(heard: Iterable[Heard], voters: int) -> bool:
-    """Return True if a majority of all voters seems to work while this node's member is stopped.
+    """Return True if etcd seems to have quorum although this node's member is stopped.
 
-    One member with a leader is enough: its majority cannot need a stopped member. This can be wrong for a moment after
-    this node's member has exited, until the others notice. With two voters it is always wrong.
+    The evidence is a peer that reports a leader. Such a report can be stale just after this node's member has exited.
+    With only two voters, the result is always False.
     """
     return voters > 2 and any(one.log_led and not one.silent for one in heard)
 
@@ -114,13 +113,13 @@ def decide_member_start(
     others: Collection[int],
     waited_s: float,
 ) -> StartDecision:
-    """Decide whether the local etcd member may start now, or its disk may have been rolled back.
+    """Decide whether the local etcd member may start now, or must not because a disk may have been rolled back.
 
-    `own` is the Raft log on this node's disk. `seen` holds the newest logs that this node has seen of the other
-    members. `others` are the other voters, and `waited_s` is the time since this node first queried them.
+    `own` is the local Raft log position, and `seen` holds the last known positions of the peers. `others` are the other
+    voters, and `waited_s` is the time since this node first queried them.
 
-    A response from one node that is up is enough, because it received this node's heartbeats until the end. After a
-    power loss of all nodes none is up, so any node may be the only one that saw the newest log.
+    One response from an active cluster member is enough, because that node saw this node's last position. If no node is
+    active, as after a power loss, the start waits until all voters have responded or the query times out.
     """
     responses = [one for one in heard if not one.silent]
     older = detect_rollback(own, responses)

@@ -1,4 +1,4 @@
-"""Describe the current quorum, how many more losses it survives, and what is wrong with the quorum storage."""
+"""Report the voters, how many more failures quorum survives, and faults of the witness or quorum storage."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ def voter_name(view: ClusterView, voter: int) -> str:
 
 
 def storage_vote_obstacle(view: ClusterView) -> str:
-    """Return the reason that blocks giving the quorum storage a vote; empty if nothing does.
+    """Return why the quorum storage or witness host must not get an etcd vote yet; empty if it may.
 
-    For shared storage, every node that is up must see the same one.
+    Quorum storage gets a vote only if all nodes that are up can use it, and see the same storage.
     """
     if view.quorum_spec.kind == "witness":
         return _witness_vote_obstacle(view)
@@ -50,7 +50,7 @@ def storage_vote_obstacle(view: ClusterView) -> str:
 
 
 def _witness_vote_obstacle(view: ClusterView) -> str:
-    """Return what blocks the witness host's vote; empty if any node reaches it, since the vote helps that node."""
+    """Return why the witness host must not get a vote; empty as soon as one node reaches it."""
     quorum_report = view.quorum_member_report()
     if quorum_report is not None:
         return ""
@@ -80,9 +80,9 @@ def storage_problem(view: ClusterView) -> str:
 
 
 def forced_out_voters(view: ClusterView) -> frozenset[int] | None:
-    """Return the voters that *force quorum* declared lost and that can still return; None if quorum was not forced.
+    """Return the voters that a forced quorum excluded and that can still return; None if it was not forced.
 
-    An evicted node never returns. A quorum resource that is no longer configured never returns, either.
+    Evicted nodes, and a witness or quorum storage that is no longer configured, cannot return.
     """
     if view.forced is None:
         return None
@@ -110,7 +110,7 @@ def quorum_summary(view: ClusterView) -> QuorumSummary:
 def failure_tolerance_after(view: ClusterView, lost: frozenset[int]) -> int:
     """Return how many more voters may be lost after the loss of `lost`; negative if quorum would be lost.
 
-    A light witness has no vote, but lets one of two voters continue alone, as long as the witness itself is not lost.
+    A file or object-store witness is no voter, but is taken into account: it lets one of two voters continue alone.
     """
     left = surviving_voters(view, lost)
     further = failure_tolerance(view.authority.voters, left)
@@ -123,8 +123,7 @@ def failure_tolerance_after(view: ClusterView, lost: frozenset[int]) -> int:
 def surviving_voters(view: ClusterView, lost: Iterable[int]) -> frozenset[int]:
     """Return the voters that would be up after the permanent loss of the voters in `lost`.
 
-    If the node that runs the quorum resource is lost, another node that reaches the quorum storage takes over its vote.
-    If the quorum storage itself is lost, its vote is lost.
+    The etcd member on the quorum storage survives the loss of its node if another node can reach that storage.
     """
     lost_voters = set(lost)
     left = set(view.voters_up()) - lost_voters
@@ -137,15 +136,15 @@ def surviving_voters(view: ClusterView, lost: Iterable[int]) -> frozenset[int]:
 
 
 def can_renew_without_store(view: ClusterView, up: Collection[int]) -> bool:
-    """Return True if the nodes in `up` can renew their leases although the store commits nothing (rule 4).
+    """Return True if the nodes in `up` can renew their leases while etcd cannot commit (design §4 rule 4).
 
-    `up` must be all nodes that are recorded as up, because the coordinator needs the acknowledgements of all of them.
+    `up` must be all nodes that are recorded as up, because such a renewal needs an acknowledgement from each of them.
     """
     return len(up) > 1 and view.authority.is_needed_for_quorum(up)
 
 
 def keeps_quorum_without(view: ClusterView, lost: Iterable[int]) -> bool:
-    """Return True if a majority would be left after the loss, or one voter that may continue alone (QU-15)."""
+    """Return True if losing `lost` leaves a majority, or one voter that can win at the witness (QU-15)."""
     left = surviving_voters(view, lost)
     return has_majority(view.authority.voters, left) or (
         len(left) == 1 and len(view.authority.voters) == 2 and may_continue_alone(view, next(iter(left)))

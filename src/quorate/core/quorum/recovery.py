@@ -1,6 +1,6 @@
 """Decide how a node that has lost quorum can get a working cluster database again (decision 0279).
 
-Votes move while a node is off, so its own list of voters may be stale. Heartbeats supply the rest.
+The node's own list of voters may be stale, so the decision also uses the etcd state in the peers' heartbeats.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ class ForceQuorumPlan(LocalValue):
 
 
 def nodes_with_etcd_leader(epoch: int, heard: Collection[Heard]) -> frozenset[int]:
-    """Return the peers whose etcd members have a leader and share `epoch`'s forced-quorum timeline.
+    """Return the peers whose etcd members have a leader, unless a forced quorum separates them from `epoch`.
 
-    If `epoch` is 0 (unknown), the peers' highest epoch is used.
+    `epoch` is the leadership term that this node knows. If it is 0 (unknown), the peers' highest epoch is used.
     """
     timeline = timeline_of(epoch or max((one.epoch for one in heard if not one.silent), default=0))
     return frozenset(

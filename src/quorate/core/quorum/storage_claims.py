@@ -1,14 +1,13 @@
-"""Decide whether this node controls the quorum storage, and when its etcd member starts and stops (design §3).
+"""Decide whether this node controls the shared quorum storage, and so runs the etcd member on it (design §3).
 
-`QuorumStorageController` only decides. The caller executes one action at a time and reports the result.
+A node takes control by writing a *claim* to the storage, and must keep renewing it. The claim is valid for one lease
+duration from when the write was sent. If it expires, the node stops the member. Another node may take over once the
+storage's lock is free. On storage without locks, that node must first see the claim unchanged for the lease duration
+plus the self-fencing time.
 
-A claim is a lease record on the storage, which its holder (the node that controls the storage) renews. It counts from
-when its write was *sent*. If the holder fails to renew it within the lease duration, it stops the member. Another node
-may take over if the holder's lock was released. On a storage without locks, it must have seen the claim unchanged for
-the lease duration plus the self-fencing time, allowing for clock drift.
-
-A node needs no node lease to control the storage, because it may still be trying to form the cluster. But the holder
-gives up control if its node lease has expired, or if it gets none within the arbitration time.
+A node may claim the storage before it has its own cluster lease, because it may need the vote to form the cluster. It
+releases the storage if that lease expires, or is not granted within `ARBITRATION_TIMEOUT_S`. `QuorumStorageController`
+only decides; the caller executes each action and reports the result.
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ class ReadClaim(LocalValue):
 
 
 class TakeControl(LocalValue):
-    """Action: claim the quorum storage. `still` is the expired claim to replace; None if no wait was needed."""
+    """Action: claim the quorum storage. `still` is the expired claim to replace; None if the storage is free."""
 
     still: Hashable | None
 
@@ -51,7 +50,7 @@ class StartMember(LocalValue):
 
 
 class StopMember(LocalValue):
-    """Action: stop the etcd member on the quorum storage; immediately if `at_once`, as writes are unsafe."""
+    """Action: stop the etcd member on the quorum storage. With `at_once`, kill it, because the claim expired."""
 
     at_once: bool
     reason: str
@@ -77,11 +76,10 @@ class ClaimStatus(LocalValue):
 
 
 def control_grace_period_s(timings: Timings) -> float:
-    """Return how long a node keeps control of the quorum storage after its lease has expired, in seconds.
+    """Return the seconds for which a node keeps control of the quorum storage after its lease has expired.
 
-    The store may need the member on the storage to renew the lease. After the lease has expired, other nodes take over
-    the node's groups. If the member moved at the same time, they would have to wait for an election (measured: 0.5 to 1
-    s more).
+    The node may need the storage's vote to regain its lease. Also, moving the storage's etcd member during a failover
+    would delay that failover by an etcd election (measured: 0.5 to 1 s).
     """
     return timings.takeover_bound_s + timings.lease_s
 
@@ -141,7 +139,7 @@ class QuorumStorageController:
         self.member_running = True
 
     def ended(self, now: float, *, after_s: float) -> None:
-        """Record that the storage's member has exited for any reason, after it ran for `after_s` seconds."""
+        """Record that the etcd member on the quorum storage has exited, after running for `after_s` seconds."""
         self.member_running = False
         steady = after_s > 10 * self.timings.lease_s
         self._failed_starts = 0 if steady else self._failed_starts + 1
@@ -219,7 +217,7 @@ class QuorumStorageController:
 
 
 def has_active_peer(heard: Iterable[Heard]) -> bool:
-    """Return True if another node has a lease. A suspended node may itself be waiting for the storage's vote."""
+    """Return True if heartbeats show another node that is up and holds a valid lease."""
     return any(one.up and not one.silent and not one.suspended for one in heard)
 
 
@@ -228,12 +226,12 @@ def desired_control_mode(
 ) -> ControlMode:
     """Return whether this node should claim, keep or release the quorum storage.
 
-    - `here`: the cluster has a quorum storage
-    - `may_run`: this node votes, or only the quorum resource votes
+    - `here`: a quorum storage is configured
+    - `may_run`: this node is a voter, or the quorum storage has the only vote
     - `alone_for_s`: seconds without a heartbeat from an active node
 
-    A starting node first looks for nodes that are up, and takes control only if it finds none (CF-01). A node that is
-    up claims a quorum storage that no node controls any more.
+    A node with a lease claims the storage whenever it is free. A starting node does so only if it finds no active node
+    (CF-01).
     """
     if not here or leaving:
         return "release"

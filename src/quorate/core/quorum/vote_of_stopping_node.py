@@ -1,8 +1,7 @@
 """Decide whether a stopping node gives up its vote, so that the other nodes keep quorum (decision 0136).
 
-If two nodes have one vote each, neither can write to the store without the other. If a stopping node kept its vote, the
-groups of the other node would stop, too. The coordinator removes the vote of the stopping node (`core.quorum.votes`),
-and the node votes again after its next start.
+With two voters, for example, a clean stop of one would otherwise cost the other its quorum and its groups.
+`core.quorum.votes` removes the vote, and the node gets it back after its next start.
 """
 
 from __future__ import annotations
@@ -20,8 +19,8 @@ def is_giving_up_vote(view: ClusterView, node: int) -> bool:
 def must_give_up_vote(view: ClusterView, node: int) -> bool:
     """Return True if the remaining nodes keep quorum only if `node` and other stopping nodes lose their votes.
 
-    If no node remains, as when the whole cluster stops, no votes change. The quorum resource alone is not enough: if it
-    had the only vote, a starting node could not read the cluster database.
+    Return False if no node remains, as when the whole cluster stops. A witness or quorum storage must not be left with
+    the only vote, because a starting node could not read etcd then.
     """
     spec = view.quorum_spec
     if not spec.dynamic_votes or spec.model not in {"node_majority", "node_and_disk_majority"}:

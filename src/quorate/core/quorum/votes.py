@@ -1,12 +1,11 @@
 """Decide the next change to etcd's set of voters, one step at a time (dynamic quorum, design §3).
 
-The decision is deterministic, and every step is idempotent, so it can be repeated after an interruption. Before a vote
-changes, it is recorded as *pending*, until the outcome is recorded. Only one vote is pending at a time. Meanwhile,
-every quorum calculation must hold with and without this vote.
+Every step is idempotent, so it can be repeated after a crash. A vote is recorded as *pending* while it is being added
+or removed, and only one vote is pending at a time. Every quorum calculation must hold both with and without a pending
+vote.
 
-The vote of a lost node is removed only if the cluster can then survive more further losses. Two lost voters of five are
-removed together. Removing one lost voter of three would gain nothing, and would keep the lost node from voting when it
-returns.
+A failed node loses its vote only if the cluster can then survive more failures. So two failed voters of five lose their
+votes, but one failed voter of three does not.
 """
 
 from __future__ import annotations
@@ -44,10 +43,10 @@ def has_majority(voters: Iterable[int], up: Iterable[int]) -> bool:
 
 
 def removable_voters(voters: frozenset[int], up: frozenset[int]) -> frozenset[int]:
-    """Return the lost voters that should lose their vote.
+    """Return the fewest failed voters whose removal lets the cluster survive more failures.
 
-    The function returns as few voters as possible whose removal lets the cluster survive more losses. The result is
-    empty if no removal helps, or if the cluster has no majority, so that no vote can be changed.
+    The result is empty if no removal helps. It is also empty without a majority, because etcd cannot change its
+    membership then.
     """
     dead = sorted(voters - up, reverse=True)
     now = failure_tolerance(voters, up)
@@ -118,14 +117,14 @@ class VoteState(LocalValue):
 
 
 class AddQuorumMember(LocalValue):
-    """Step: add the quorum resource's member to etcd, as a learner (a member without a vote)."""
+    """Step: add the etcd member of the witness host or quorum storage as a learner."""
 
 
 class MoveQuorumMember(LocalValue):
-    """Step: give the quorum resource's member the address of the node that controls the storage.
+    """Step: change the address of the quorum storage's etcd member to that of the node that now runs it.
 
-    The member must have its vote. After a move, etcd lists a learner as a voter, although it never votes (etcd's issue
-    21694). If the other votes were removed then, the store would be lost.
+    Never do this to a learner: etcd would list it as a voter although it never votes (etcd issue 21694). Removing the
+    other votes would then lose quorum permanently.
     """
 
     id: int
@@ -145,7 +144,7 @@ class RemoveMember(LocalValue):
 
 
 class RecordQuorumVote(LocalValue):
-    """Step: record whether the quorum resource votes, and whether its vote is being changed."""
+    """Step: record whether the witness host or quorum storage votes, and whether its vote is being changed."""
 
     votes: bool
     pending: bool
@@ -162,7 +161,7 @@ class RecordNodeVote(LocalValue):
 
 
 class ClearForcedQuorum(LocalValue):
-    """Step: delete the record of *force quorum*, because a majority of the previous voters votes again."""
+    """Step: delete the record that quorum was forced, because a majority of the previous voters is back."""
 
 
 class VoteWait(LocalValue):
@@ -198,9 +197,9 @@ def may_vote(node: int, vote_state: VoteState) -> bool:
 
 
 def _light_witness_voters(vote_state: VoteState) -> list[int]:
-    """Return the two nodes that should vote in a cluster with a light witness.
+    """Return the two nodes that should vote in a cluster with a file or object-store witness.
 
-    A pending voter ranks above other non-voters, because it may have its vote already and would be a third voter.
+    A node with a pending vote is preferred to other non-voters, because etcd may already count its vote.
     """
     votes = vote_state.nodes
 
@@ -214,18 +213,17 @@ def _light_witness_voters(vote_state: VoteState) -> list[int]:
 
 
 def may_become_voter(node: int, vote_state: VoteState) -> bool:
-    """Return True if the etcd member of `node` may be added, or may get its vote, now.
+    """Return True if the etcd member of `node` may be added or promoted to voter now.
 
-    Only an admitted node gets a vote. A machine whose heartbeats do not arrive would lose and regain its vote in a
-    loop. With a light witness there are never three votes, not even for a moment, so another vote must be removed
-    first. With three votes, none could be removed while the light witness's record is open.
+    The node must be up, or it could lose and regain its vote in a loop. With a file or object-store witness, there must
+    never be three voters, because none of them could be removed again. So another vote must be removed first.
     """
     taken = len(_voters(vote_state) - {node}) >= LIGHT_WITNESS_VOTERS and vote_state.model == "light_witness"
     return vote_state.nodes[node].up and may_vote(node, vote_state) and not taken
 
 
 def _loses_vote_for_odd_count(node: int, vote_state: VoteState) -> bool:
-    """Return True if the node must not vote, because an even number of voters could split into two halves."""
+    """Return True if the node is the one that gives up its vote to keep the number of voters odd."""
     if node != vote_state.lower_priority or vote_state.model != "node_majority":
         return False
     able = [number for number, vote in vote_state.nodes.items() if vote.weight]

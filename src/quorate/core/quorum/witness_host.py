@@ -1,10 +1,10 @@
-"""Decide whether a witness host runs or creates a cluster's etcd member, waits, or reports lost data (design §3).
+"""Decide whether a witness host starts its etcd member, creates a new one, or reports lost data (design §3).
 
-An etcd member list can come from any node and may be stale. So existing data on the witness host is always used, with
-one exception: a list shows, at this host's address, a member that never ran and that this host has never seen. Then the
-cluster has removed the previous member, because two members cannot have the same address.
+The host gets etcd's member list from the nodes, so the list may be stale. It therefore keeps using its existing data,
+unless the list shows a new, never started member at the host's address. That proves that the old member was removed,
+because two members cannot share an address.
 
-A member that ran once and whose data is lost is never started empty, because it could vote twice in the same election.
+A member that has lost its data is never restarted empty, because it could vote twice in the same election.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from quorate.model.base import LocalValue
 
 
 class ListedMember(LocalValue):
-    """An etcd member at this witness host's address, as a node lists it."""
+    """An entry of etcd's member list that has this witness host's address."""
 
     id: int
     started: bool
@@ -49,10 +49,10 @@ WitnessHostDecision = RunMember | CreateMember | NoMember | MemberDataLost
 
 
 def decide_witness_action(listed: Iterable[ListedMember], kept: int, created: frozenset[int]) -> WitnessHostDecision:
-    """Decide whether the witness host runs, creates or reports as lost its etcd member for one cluster.
+    """Decide whether the witness host starts its etcd member, creates a new one, or reports lost data.
 
-    `listed` are the members at this host's address in all available member lists. `kept` is the member whose data is on
-    this host; 0 if there is none. `created` are all members that were ever created on this host.
+    `listed` are the members that etcd lists at this host's address. `kept` is the id of the member whose data is on
+    this host; 0 if there is none. `created` are the ids of all members that were ever created on this host.
     """
     seen = tuple(listed)
     fresh = [m.id for m in seen if m.learner and not m.started and m.id not in created]
@@ -64,5 +64,5 @@ def decide_witness_action(listed: Iterable[ListedMember], kept: int, created: fr
 
 
 def members_lost_in_rollback(listed: Iterable[ListedMember], created: frozenset[int]) -> frozenset[int]:
-    """Return the etcd members that ran at this address but of which this host's rolled-back disk has no record."""
+    """Return the etcd members that ran on this host but are not in `created`, which reveals a disk rollback."""
     return frozenset(member.id for member in listed if member.started and member.id not in created)

@@ -1,7 +1,7 @@
-"""Adopt the data that an operator has chosen, for example after a restore or a major upgrade (decision 0250).
+"""Make the data on one node authoritative at an operator's request, such as after a restore (decision 0250).
 
-Each adoption has a number, which becomes part of the identity of the data. So every replica from before the adoption
-has other data and is ignored, even if its node was down and returns with newer changes.
+This is called an *adoption*. Each adoption gives the data a new id. Replicas with the old id cannot become primary,
+even if they have newer changes.
 """
 
 from __future__ import annotations
@@ -16,19 +16,19 @@ MAX_ABANDONED_DATA_IDS: Final = 8
 
 
 class AdoptData(LocalValue, kw_only=True):
-    """Replica step: make the local data, as chosen by an operator, the resource's new authoritative data."""
+    """Replica step: declare the local data authoritative, as an operator has requested."""
 
     adoption: int
     number: int
 
 
 def data_identity(data: str, adoption: int) -> str:
-    """Return the id of a replicated data set: the resource type's id `data`, plus `#adoption` if nonzero."""
+    """Return the data set id `data`, with the suffix `#adoption` if an operator has ever replaced the data."""
     return f"{data}#{adoption}" if adoption else data
 
 
 def adoption_number(data: str) -> int:
-    """Return the `#N` suffix of a data id, which counts an operator's data adoptions; 0 for the initial data."""
+    """Return the `#N` suffix of a data set id, which grows each time an operator replaces the data; else 0."""
     _, mark, number = data.rpartition("#")
     return int(number) if mark and number.isdecimal() else 0
 
@@ -36,10 +36,9 @@ def adoption_number(data: str) -> int:
 def with_adoption(
     record: ReplicationRecord, wanted: DataAdoption, nodes: Iterable[int], statuses: Iterable[ReplicaStatus]
 ) -> ReplicationRecord:
-    """Return the replication record that starts adopting one node's data as the authoritative data set.
+    """Return the replication record that begins to make the data on `wanted.node` authoritative.
 
-    No primary may be running, and none may resume later. No replica can be promoted until that node has adopted the
-    data.
+    The caller must ensure that no primary runs or can resume. No replica can be promoted until that node has finished.
     """
     number = 1 + max(map(adoption_number, (record.data, *(status.data for status in statuses))))
     previous = record.data.removesuffix(data_identity("", adoption_number(record.data)))
@@ -56,10 +55,10 @@ def with_adoption(
 def adoption_step(
     record: ReplicationRecord, number: int, status: ReplicaStatus, reported: ReplicaStatus | None, used_generation: int
 ) -> AdoptData | ReplicationRecord | None:
-    """Return the next action in adopting a replica's data: a replica step, the final record, or None to wait.
+    """Return the next step in making this replica's data authoritative: an action, the final record, or None.
 
-    `number` is the group's assignment number. `status` is the replica's current status, and `reported` the one in etcd.
-    `used_generation` is the highest generation that the resource type has found elsewhere, for example in an archive.
+    `number` is the fencing token. `status` is the replica's current status, and `reported` the one in etcd.
+    `used_generation` is the highest data generation (timeline) that is in use elsewhere, for example in an archive.
     """
     wanted, done = adoption_number(record.data), adoption_number(status.data)
     if done < wanted:

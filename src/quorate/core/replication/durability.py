@@ -1,8 +1,8 @@
-"""Keep the durability records of a primary correct while standbys connect and disconnect.
+"""Update a primary's synchronous standbys as they connect and disconnect, without risking committed data.
 
-A *setting* says which standbys are synchronous, and how many of them must have each change. A new setting is recorded
-before it takes effect. A record is removed only when neither the active setting nor the choice of a new primary needs
-it. So at every moment some record in the store covers the active setting, even if the primary dies between two steps.
+A *setting* names the synchronous standbys, and how many of them must confirm each commit. Each setting is stored in
+etcd as a *durability record* before it takes effect, and is deleted only when no commit depends on it. So a failover
+always knows which replicas may hold acknowledged changes.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ class ActiveSyncSetting(LocalValue, kw_only=True):
 class PendingSyncSetting(LocalValue, kw_only=True):
     """A synchronous replication setting that was sent to the primary but is not confirmed yet.
 
-    Meanwhile either this setting or the previous one can be active. `setting` is None if it is unknown, after a
-    reconnect.
+    Until then, either this setting or the previous one may be active. `setting` is None after a reconnect, when it is
+    unknown what was sent.
     """
 
     setting: CommitQuorum | None = None
 
 
 class WriteReplicationRecord(LocalValue, kw_only=True):
-    """Next step: write the replication record to etcd, if neither it nor the group's assignment has changed."""
+    """Next step: write the replication record to etcd, unless the record or the group's owner has changed."""
 
     record: ReplicationRecord
 
@@ -70,9 +70,9 @@ def record_before_promotion(
 ) -> ReplicationRecord:
     """Return the replication record that etcd must hold before the chosen primary starts; often unchanged.
 
-    `available` are the replicas that can be expected to connect. If they are too few, the primary starts without
-    waiting for them, because they may first need a full resync from it. Its clients can then read changes that only it
-    has. So a durability record names the primary alone, even if the primary acknowledges nothing.
+    `available` are the replicas that are expected to connect. If they are too few, the primary starts anyway, because
+    they may need a full resync from it. Clients can then read changes that only the primary has. So the record also
+    lists the primary as a sole holder of data.
     """
     primary, setting = record.durability[-1].primary, record.durability[-1].setting
     members = [node for node in setting.members if node in available]
@@ -95,12 +95,12 @@ def next_durability_step(
 ) -> WriteReplicationRecord | ApplySyncSetting | None:
     """Return the primary's next step in updating its synchronous standbys; None if there is nothing to do yet.
 
-    `followers` has the position of each connected standby that is in sync. `pending` is the last setting that the
-    primary has not confirmed. As long as there is one, no durability record is removed.
+    `followers` has the position of each connected standby that is in sync. `pending` is a setting that the primary has
+    not confirmed yet; no earlier setting is deleted from `record` until it has.
 
-    If fewer standbys are connected than the policy requires, commits block. The absent ones stay in the setting, so
-    that they can still take over. Only those in `needing_resync` are removed, because they cannot be resynced before
-    that.
+    If fewer standbys are connected than the policy requires, commits block. Disconnected standbys then stay
+    synchronous, so that they can still take over. The exception are those in `needing_resync`, because a synchronous
+    standby must not be resynced.
     """
     is_short = len(policy.eligible(followers)) < policy.required
     awaited = {node for node in record.durability[-1].setting.members if node not in needing_resync} if is_short else ()

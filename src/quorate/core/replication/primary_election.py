@@ -1,7 +1,7 @@
 """Choose the replica that becomes primary, so that no acknowledged change is lost.
 
-Whenever the owner of a group changes, the group first gets an assignment of the phase `choose`. Every replica that sees
-it accepts nothing more from the previous primary, and then reports its position under the number of this assignment.
+Before a group changes its owner, it enters the phase `choose`. Each replica then stops accepting changes from the old
+primary, and reports its final replication position. The choice is based on these positions.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from quorate.model.resources.replication import DurabilityRecord, ReplicaStatus,
 
 
 class MissingReports(LocalValue, kw_only=True):
-    """What blocks a primary election: `needed` more of `nodes`, or the old `primary`, must report a position."""
+    """The reports that a primary election waits for: one from the old `primary`, or `needed` from `nodes`."""
 
     primary: int
     nodes: tuple[int, ...]
@@ -24,10 +24,10 @@ class MissingReports(LocalValue, kw_only=True):
 def reported_positions(
     statuses: Mapping[int, ReplicaStatus], record: ReplicationRecord, number: int
 ) -> dict[int, ReplicationPosition]:
-    """Return, by node, the replication positions that are valid for the primary election `number`.
+    """Return, by node, the replication positions that were reported for the primary election `number`.
 
-    `number` is the group's assignment number. Older reports are ignored, because the replica may have received more
-    changes since. So are replicas that have a different data set or are not in sync.
+    Reports for earlier elections are ignored, because the replica may have received more changes since. Replicas that
+    have a different data set or are not in sync are also ignored.
     """
     return {
         node: status.position
@@ -44,8 +44,8 @@ def missing_reports(
 ) -> tuple[MissingReports, ...]:
     """Return which replicas must still report their positions before a primary can be chosen safely.
 
-    For each recorded synchronous setting, a report from its primary is enough. Otherwise so many standbys must report
-    that at least one of them has each acknowledged change.
+    Each recorded set of synchronous standbys must be covered. Either its primary has reported, or enough of the
+    standbys have reported that one of them must have every acknowledged change.
     """
     missing = []
     for one in record.durability:
@@ -63,8 +63,8 @@ def without_discarded(
 ) -> dict[int, ReplicationPosition]:
     """Filter out the positions of replicas whose changes were discarded when data loss was accepted.
 
-    Such a replica can return with a higher generation than the data with which the group continued. Call this only if
-    no report is missing: the recorded synchronous replicas then have every acknowledged change.
+    Such a replica can look more advanced than the current data. Call this only if `missing_reports` is empty, because
+    only then do the reporting synchronous replicas have every acknowledged change.
     """
     highest = max((position[:1] for node, position in positions.items() if record.relies_on(node)), default=None)
     return {node: position for node, position in positions.items() if highest is None or position[:1] <= highest}
@@ -73,10 +73,10 @@ def without_discarded(
 def without_never_primary(
     record: ReplicationRecord, positions: Mapping[int, ReplicationPosition], policy: DurabilityPolicy
 ) -> dict[int, ReplicationPosition]:
-    """Filter out the positions of replicas on `never_primary` nodes.
+    """Filter out the positions of replicas on nodes that the policy marks as `never_primary`.
 
-    Such a replica can be the most advanced one. But no commit has waited for it, so the others have all acknowledged
-    changes. If it is still recorded as synchronous, it stays eligible, so that nothing is lost.
+    This loses no acknowledged change, because no commit waits for such a replica. A replica that is still recorded as
+    synchronous is kept, because commits may have waited for it.
     """
     return {node: at for node, at in positions.items() if node not in policy.never_primary or record.relies_on(node)}
 
@@ -96,14 +96,13 @@ def with_new_primary(
     *,
     after_loss: bool = False,
 ) -> ReplicationRecord:
-    """Return the replication record to write together with the assignment that promotes `primary`.
+    """Return the replication record to write in the transaction that promotes `primary`.
 
-    The other replicas that have reported become its synchronous standbys, so that every change that it acknowledges is
-    covered from the start.
+    The other replicas in `positions` become the synchronous standbys.
 
-    With `after_loss`, reports were missing, and data loss was accepted. The previous durability records are replaced by
-    one that names only the new primary. Until the other replicas have caught up, another loss would need another
-    decision.
+    `after_loss` is True if data loss was accepted because replicas did not report. The record then forgets the earlier
+    synchronous standbys, and lists the new primary as the only holder of the data. If that primary fails before the
+    standbys have caught up, data loss must be accepted again.
     """
     latest = DurabilityRecord(primary=primary, setting=policy.setting(positions.keys() - {primary}))
     alone = DurabilityRecord(primary=primary)

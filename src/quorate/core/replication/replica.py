@@ -20,7 +20,7 @@ from quorate.model.resources.workload import Assignment
 
 
 class ReplicaState(LocalValue):
-    """What the resource host reports about the replica on this node."""
+    """The state of the replica on this node, as reported by the process that manages it."""
 
     number: int = 0
     """Fencing token: the replica accepts no change from a primary with a smaller assignment number."""
@@ -53,7 +53,7 @@ class ReplicaState(LocalValue):
 
 
 class SealReplica(LocalValue, kw_only=True):
-    """Replica step: durably reject primaries with an assignment number below `number`, then report the position."""
+    """Replica step: durably reject primaries with a fencing token below `number`, then report the position."""
 
     number: int
 
@@ -117,9 +117,8 @@ ReplicaStep = SealReplica | FollowPrimary | MarkOutOfSync | MarkInSync | Rebuild
 def may_promote(node: int, record: ReplicationRecord, status: ReplicaStatus) -> bool:
     """Return True if the owner may start its replica as primary.
 
-    The cluster must have chosen this replica, and it must still have everything that it has ever reported, because its
-    disk may have been rolled back. A primary whose processes have crashed may not know its position before it runs
-    again.
+    The replica must be the elected one. It must also still have all data that it has ever reported, which guards
+    against a disk rollback.
     """
     chosen = record.durability[-1:] and record.durability[-1].primary == node
     return bool(chosen) and status.is_intact(record.data)
@@ -132,9 +131,8 @@ def next_replica_step(
 
     `status` is the replica's current status. `fits` is False if it has diverged from the primary.
 
-    Before a full resync, etcd must record the replica as out of sync. That is written only while no durability record
-    relies on the replica, and the primary relies on no such replica. So the last copy of an acknowledged change is
-    never deleted.
+    A full resync erases the replica. So it begins only after etcd records the replica as out of sync, which is allowed
+    only if no commit depends on the replica. The last copy of an acknowledged change is therefore never erased.
     """
     number = assignment.number
     if number < status.number:

@@ -1,1 +1,1 @@
-"""Derive timings from the configuration: failover time bounds, suspension limits and etcd timeouts."""
+"""Derive timings from the configuration: maximum failover time, maximum freeze time and etcd timeouts."""

@@ -1,7 +1,7 @@
-"""Decide when the etcd members switch to the timings of another profile (design §4 rule 17).
+"""Decide when each etcd member restarts after the timing profile has changed (design §4 rule 17).
 
-etcd reads its timings only at startup. So the members restart one at a time, and never if that would cost quorum. Until
-`settled_profile` is updated, the cluster uses the longer lease and the faster heartbeats of the two profiles.
+etcd reads its timings only at startup. The members restart one at a time, and never if that would lose quorum. Until
+all have restarted, the cluster uses the longer lease and the faster heartbeats of the old and new profiles.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decide which groups may be suspended while their node has no lease, and for how long (design §4 rule 15)."""
+"""Decide which groups may be frozen instead of killed on lease expiry, and how long (design §4 rule 15)."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def suspend_obstacle(view: ClusterView, group: str) -> str:
 
 
 def update_node_liveness(view: ClusterView, node: int, report: Report) -> None:
-    """Update the cache's sets of suspended, unreachable and lease-less nodes from the sentinel's report."""
+    """Update `view` with the nodes that are frozen, unreachable or without a lease, according to `report`."""
     others = frozenset(one.peer.node for one in report.heard if one.suspended and not one.silent)
     groups = set(report.suspended or ())
     if groups:  # a node also freezes its standby replicas
@@ -50,7 +50,7 @@ class SuspendLimitTracker:
         self._incarnation: str | None = None
 
     def update(self, touched: Iterable[str], incarnation: str) -> tuple[SuspendLimits, ...]:
-        """Recompute the suspend limits of the `touched` groups; return a message for the sentinel if any changed."""
+        """Recompute how long the `touched` groups may stay frozen; on a change, return a message with all limits."""
         has_changed, self._incarnation = incarnation != self._incarnation, incarnation
         for group in {*self._view.groups, *self._limits} if has_changed else touched:
             limit = self._limit_of(group, incarnation)
@@ -86,7 +86,7 @@ class SuspendLimitTracker:
 # says *up* until a coordinator has declared the node down. After a power loss of all nodes, or at the rate limit for
 # declaring nodes down, that takes a while, and the node's last status still shows its groups as online.
 def _nodes_without_lease(view: ClusterView, node: int, report: Report) -> set[int]:
-    """Return the nodes that run nothing although they are recorded as up, as far as the sentinel of `node` knows."""
+    """Return the nodes that etcd records as up, but that have no lease according to the heartbeats in `report`."""
     up = {number: known.record for number, known in view.authority.up().items()}
     has_restarted = node in up and up[node].incarnation != report.incarnation
     has_lapsed = bool(report.lapsed_at) and report.lease_until <= report.now

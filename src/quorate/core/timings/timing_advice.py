@@ -53,8 +53,8 @@ def slowest_timings(view: ClusterView, cluster: ClusterSpec) -> Timings:
 def takeover_bound_s(view: ClusterView, timings: Timings) -> float:
     """Return the maximum time from the loss of any node until its groups may start elsewhere, in seconds.
 
-    With two nodes, etcd may need a new member first: the one on the quorum storage, or a temporary one with a light
-    witness. A file server can keep the lock of a lost holder for longer, which no node knows.
+    With two nodes, this includes the time to regain etcd quorum through the quorum storage or witness. It excludes any
+    extra time for which a file server keeps the failed node's lock, because that time is unknown.
     """
     spec, voters = view.quorum_spec, view.authority.voters
     nodes = voters - {QUORUM_RESOURCE_VOTER_ID}
@@ -68,9 +68,9 @@ def takeover_bound_s(view: ClusterView, timings: Timings) -> float:
 
 
 def short_lease_warnings(view: ClusterView, timings: Timings, wall_s: float) -> list[Problem]:
-    """Return a warning for each node that has recently stalled, or been isolated, for longer than its lease.
+    """Return a warning for each node that was recently stalled or isolated for longer than its lease.
 
-    All warnings recommend the same lease.
+    All warnings recommend the same lease duration, which is based on the longest of these events.
     """
     too_long: dict[tuple[int, str], list[float]] = {}
     for node in sorted(view.lapses.keys() & view.nodes.keys()):
@@ -116,7 +116,7 @@ def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
 
 
 def lease_choice_warnings(view: ClusterView, new: ResourceSpec | None = None) -> list[Problem]:
-    """Return a warning if the cluster has a disk resource but no `lease_ms`; with `new`, only for the first disk."""
+    """Warn if the cluster has a disk resource but `lease_ms` is unset. With `new`, only if it is the first disk."""
     has_disk = any(known.record.type in DISK_TYPES for known in view.resources.values())
     is_due = has_disk if new is None else new.type in DISK_TYPES and not has_disk
     if not is_due or not (choices := lease_choices(view)):

@@ -1,7 +1,7 @@
 """Check the networks of the machines: common subnets, addresses, blocked ports, packet loss, latency and MTU.
 
-A host-local network, such as a container bridge, has the same subnet on all machines but connects none of them. So a
-subnet that passes no traffic is only a warning if the machines share another network that works.
+A subnet that passes no traffic is only a warning if another subnet connects the machines. It may be a host-local
+network, such as a container bridge.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ def _subnet(address: MachineAddress) -> str:
 
 
 def common_networks(machines: Mapping[str, MachineInventory]) -> dict[str, dict[str, str]]:
-    """Return the subnets in which several machines have an address, with the address of each of these machines.
+    """Return the subnets in which several machines have an address, each with the addresses by machine.
 
-    If two machines have the same address in a subnet, this subnet is a separate network inside each machine.
+    A subnet in which two machines have the same address is omitted, because it is host-local, like a container bridge.
     """
     found: defaultdict[str, dict[str, str]] = defaultdict(dict)
     for machine, facts in machines.items():
@@ -103,7 +103,7 @@ def _works(path: NetworkMeasurement) -> bool:
 
 
 def _blocked_ports(measured: Measurements) -> list[Problem]:
-    """Skipped for the nodes of a running cluster, which report blocked ports themselves."""
+    """Return problems for blocked ports; none if all machines are cluster nodes, which report these themselves."""
     if measured.has_only_nodes:
         return []
     connected = {(path.sender, path.receiver) for path in measured.paths if _works(path)}

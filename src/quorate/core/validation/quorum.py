@@ -53,7 +53,7 @@ def _sites(measured: Measurements) -> list[set[str]]:
 
 
 def check_configuration(measured: Measurements) -> ValidationCheck:
-    """Check the current problems of a running cluster, which `quorate status` also shows."""
+    """Return the validation result that lists a running cluster's current problems, as `quorate status` does."""
     if not measured.cluster:
         found = "the machines do not belong to a cluster yet"
         return ValidationCheck(area="configuration", result="not_applicable", found=found)

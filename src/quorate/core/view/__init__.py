@@ -1,1 +1,1 @@
-"""The cache of the cluster database, and what every policy derives from it."""
+"""Cache the cluster database (etcd) in memory, and answer common queries from that cache."""

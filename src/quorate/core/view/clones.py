@@ -1,4 +1,4 @@
-"""Determine the health of a cloned group's instances, and whether they serve dependent groups (decision 0259)."""
+"""Determine the health of a cloned group's instances, and where dependent groups can run (decision 0259)."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def healthy_instance_nodes(view: ClusterView, group: str) -> list[int]:
 def instance_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason if a clone instance that `group` depends on is not healthy on `node`; otherwise None.
 
-    A lasting reason takes precedence over an instance that is only starting.
+    If there are several, an instance that is failed, stopped or absent is reported before one that is starting.
     """
     found = (_obstacle(view, name, node) for name in group.needs_instance_of)
     return min(filter(None, found), key=lambda why: why.code == "copy_starts", default=None)
@@ -69,8 +69,8 @@ def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
 def nodes_with_required_instances(view: ClusterView, group: GroupSpec) -> frozenset[int]:
     """Return the nodes on which the clone instances that `group` depends on are healthy or expected soon.
 
-    An instance that is only starting qualifies on the group's current owner. If no node has healthy instances, as after
-    a cold start, any node that is about to have them qualifies.
+    Instances that are still starting count only on the group's current owner. They count on every node if no node has
+    healthy instances yet, as after a cold start.
     """
     found = {node: instance_obstacle(view, group, node) for node in view.authority.up()}
     working = {node for node, why in found.items() if why is None}

@@ -1,8 +1,7 @@
-"""Cache the whole cluster database in the daemon's memory, kept current by a watch (design §5).
+"""Cache the whole cluster database in the daemon's memory, kept current by an etcd watch (design §5).
 
-The cache has one table for each kind of object. `apply` decodes only the records that changed, and collects the groups
-that the coordinator may have to re-evaluate. The records that determine authority are in `authority.authority_view`,
-which is part of the cache.
+The cache has one table for each kind of object. `apply` decodes only the records that changed, and marks the groups
+whose placement must be re-evaluated. The records about membership and leases are in `ClusterView.authority`.
 """
 
 from __future__ import annotations
@@ -441,7 +440,7 @@ class ClusterView:
             self._derive_instance(instance)
 
     def _derive_instance(self, instance: str) -> None:
-        """Derive a clone instance's records from its group, omitting resources that must exist only once."""
+        """Derive a clone instance's records from its group, omitting the resources that cannot be cloned."""
         node, stored = instance_node(instance), self.stored_groups.get(strip_instance_suffix(instance))
         for resource in self.resources_of.pop(instance, {}):
             self.resources.pop(resource, None)
@@ -514,11 +513,11 @@ class ClusterView:
         return self.cluster.record if self.cluster is not None else _NO_CLUSTER
 
     def quorum_status(self, node: int) -> QuorumStorageStatus | None:
-        """Return a node's quorum storage status from its current incarnation, or None."""
+        """Return a node's report about the quorum storage; None if the node has made none since it last joined."""
         return self._current_status(self.quorum_statuses, node)
 
     def store_member_status(self, node: int) -> EtcdMemberStatus | None:
-        """Return the status of a node's etcd member from its current incarnation, or None."""
+        """Return a node's report about its etcd member; None if the node has made none since it last joined."""
         return self._current_status(self.store_members, node)
 
     def _current_status(self, table: dict[int, Versioned[F]], node: int) -> F | None:
@@ -535,9 +534,9 @@ class ClusterView:
         )
 
     def quorum_member_report(self) -> QuorumStorageStatus | None:
-        """Return the status of the quorum resource's etcd member; None if no node reports it.
+        """Return the status of the etcd member on the quorum storage or witness host; None if no node reports it.
 
-        It comes from the node that controls the quorum storage, or from any node that reaches the witness host.
+        The report comes from the node that controls the quorum storage, or from any node that reaches the witness host.
         """
         if self.quorum_spec.kind != "witness":
             holder = self.quorum_holder()
@@ -554,9 +553,9 @@ class ClusterView:
         return self.authority.voters & self.able_to_vote()
 
     def able_to_vote(self) -> frozenset[int]:
-        """Return the nodes, and the quorum resource, that would be live etcd voters if they had a vote.
+        """Return the ids of the nodes, and of the witness or quorum storage, that could serve as etcd voters now.
 
-        A member node whose etcd has failed is left out, and a joining node whose etcd works is included.
+        A node that is up but whose etcd member has failed is excluded. A joining node whose member works is included.
         """
         failing = {
             node
@@ -580,12 +579,12 @@ class ClusterView:
         return known.record if known else NodeIntent()
 
     def owner_is_up(self, assignment: Assignment) -> bool:
-        """Return True if the owner is up in the same incarnation for which the assignment was made."""
+        """Return True if the group's owner is up, and has not rejoined the cluster since it got the group."""
         known = self.authority.members.get(assignment.owner)
         return known is not None and (known.record.state, known.record.incarnation) == ("up", assignment.incarnation)
 
     def group_status(self, assignment: Assignment) -> GroupStatus | None:
-        """Return the group status that the owner reported for exactly this assignment; None if it has not (rule 14)."""
+        """Return the group's status as reported for this `assignment`; None if the owner has not yet (rule 14)."""
         known = self.facts.get((assignment.owner, assignment.group))
         if known is None:
             return None
@@ -601,7 +600,7 @@ class ClusterView:
         return {reader for reader, source in self.readers.items() if source in names}
 
     def groups_affected_by(self, groups: Collection[str]) -> set[str]:
-        """Return the groups that may have to move, or change their instances, because one of `groups` has changed."""
+        """Return the groups whose placement or clone instances may be affected by a change to one of `groups`."""
         stored = {strip_instance_suffix(group) for group in groups} if self.instances or self.cloned_groups else set()
         names = {name for name, spec in self.cloned_groups.items() if spec.id in stored}
         stored |= {
@@ -614,7 +613,7 @@ class ClusterView:
         return companions | self.readers_of(groups) | stored
 
     def assigned_ids(self, group: str) -> list[str]:
-        """Return the assignment keys of a group: its id if it is assigned, then its clone instances' ids by node."""
+        """Return the group's id if it has an owner, followed by the ids of its clone instances in node order."""
         instances = [instance for _, instance in sorted(self.instances.get(group, {}).items())]
         return [group, *instances] if group in self.assignments else instances
 
@@ -651,7 +650,7 @@ class ClusterView:
 
 
 def _replace_entry(tables: dict[str, dict[T, V]], group: str, at: T, entry: V | None) -> None:
-    """Set or (with None) remove an entry in a nested table; copy-on-write, because cache copies share it."""
+    """Set an entry of a nested table, or remove it if None. Copy the inner table, which other views may share."""
     table = tables.get(group, {}).copy()
     table.pop(at, None)
     if entry is not None:

@@ -1,6 +1,6 @@
 """Find the virtual IPs and DNS names at which clients reach the cluster itself (decision 0174).
 
-They are resources of the core group. One is the cluster property `address`; administrators can add more.
+These are resources of the built-in core group. The cluster property `address` sets the main virtual IP.
 """
 
 from __future__ import annotations

@@ -16,16 +16,16 @@ MAX_FUTURE_TIMESTAMPS: Final = 10_000
 
 
 class FutureTimestampTracker(MutableState):
-    """Remembers when this node first saw each recorded timestamp that lay in its future (decision 0216).
+    """Remembers when this node first saw each stored timestamp that was in the future (decision 0216).
 
-    Such a timestamp comes from a node whose clock is ahead, or this node's clock was set back. A wait of a few seconds
-    that counted from it could keep a group offline for hours.
+    Such timestamps result from clock skew. Delays count from the first sighting instead, because a short delay that
+    counts from a future time could keep a group offline for hours.
     """
 
     _met_s: dict[float, float] = {}
 
     def clamp_to_past(self, at_s: float, wall_s: float) -> float:
-        """Return `at_s`, or the time at which this node first saw it if it lay in the future then."""
+        """Return `at_s`, unless it was in the future when first seen. Then return the time of that first sighting."""
         if at_s <= wall_s and at_s not in self._met_s:
             return at_s
         met_s = self._met_s[at_s] = min(self._met_s.pop(at_s, wall_s), wall_s)
@@ -39,7 +39,7 @@ def _no_time_text(_at_s: float) -> str:
 
 
 class DecisionTime(LocalValue):
-    """The wall-clock time of one decision, the hour in the cluster's time zone, and when the next hour begins."""
+    """The current time as an input to placement decisions: wall clock, local hour, and start of the next hour."""
 
     wall_s: float
     hour: int = 0
@@ -54,5 +54,5 @@ class DecisionTime(LocalValue):
     """Formats a wall-clock time as the end of a sentence, such as " at 22:07". Empty if the time is unknown."""
 
     def clamp_to_past(self, at_s: float) -> float:
-        """Return the stored timestamp `at_s`, or the time at which it was first seen if it lay in the future then."""
+        """Return `at_s`, unless it was in the future when first seen. Then return the time of that first sighting."""
         return self.future_times.clamp_to_past(at_s, self.wall_s) if self.future_times is not None else at_s

@@ -16,7 +16,7 @@ FaultDomainsByName = Mapping[str, FaultDomain]
 
 
 def configured_domains(view: ClusterView) -> FaultDomainTree:
-    """Return the fault domains that administrators have created or described."""
+    """Return the explicitly configured fault domains, without those that exist only because a node names them."""
     return view.fault_domains.record if view.fault_domains is not None else FaultDomainTree()
 
 

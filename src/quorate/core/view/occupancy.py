@@ -1,10 +1,9 @@
 """Track each node's load for placement: its groups, their capacity demand, and their affinity classes.
 
-The totals are updated incrementally. A group that should be online is allocated to its node, or to the node to which it
-moves. Until it has stopped, a moving group also uses capacity on the node that it leaves, and its anti-affinity applies
-there. A group on hold stays allocated until it has stopped.
+A group that should be online counts toward the load of its owner. A moving group counts on its target node, and also on
+its old node until it has stopped there. The totals are updated incrementally.
 
-`Occupancy(base)` creates a copy-on-write overlay on which a batch of decisions can be tried.
+`Occupancy(base)` creates a copy-on-write overlay, for trying out placement decisions.
 """
 
 from __future__ import annotations
@@ -169,7 +168,7 @@ def _note(groups: set[str], group: str, sign: int) -> None:
 def allocation_of(
     spec: GroupSpec, intent: GroupIntent, assignment: Assignment | None, status: GroupStatus | None
 ) -> Allocation | None:
-    """Return the node and capacity that a group occupies; None if it should be offline or is held and stopped."""
+    """Return the node and capacity that a group occupies; None if it is not meant to run or cannot be placed."""
     if assignment is None or not is_desired_online(intent):
         return None
     if assignment.phase == "hold" and status is not None and status.stopped:

@@ -61,7 +61,7 @@ def resource_state_text(state: ResourceState) -> str:
 
 
 def cause_sentence(cause: str) -> str:
-    """Return the message for the cause code of a group's assignment, such as `node_lost`."""
+    """Return the text that explains why a group got its owner, for a cause code such as `node_lost`."""
     found = ASSIGNMENT_CAUSES.get(cause)
     return found.text if found is not None else cause or "no cause is recorded"
 

@@ -1,7 +1,7 @@
 """Accesses a file on an NFS share through libnfs, without a mount.
 
-The demo, the benchmark and the tests use it as their NFS client. The kernel's client could not be trusted, because all
-lab machines share one kernel, and with it the server's page cache.
+Tests avoid the kernel's NFS client: all lab machines run on one kernel, so that client would share the server's page
+cache.
 """
 
 from __future__ import annotations

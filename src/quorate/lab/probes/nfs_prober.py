@@ -1,11 +1,10 @@
-"""Writes to a file on an NFS share every few milliseconds, and records each result.
+"""Writes to a file on an NFS share every 50 ms, and records each result.
 
     python -m quorate.lab.probes.nfs_prober --target 10.77.9.104:2049 --file /srv/files/public/record --record FILE
 
-Each write is a line with the next number, retried until the server confirms it. So the file must contain all lines from
-0 to the number of `ok` results. The record has the format of `lab.probes.prober`, without the node's name. `result` is
-`grace` during the server's grace period, and `error` for any other failure. After a failure, the prober reconnects and
-reopens the file.
+The prober appends the numbers 0, 1, 2, ... and retries each until the server confirms it, so a gap reveals a lost
+write. Results go to `FILE` in the format of `lab.probes.prober`. `result` is `ok`, `grace` during the NFS server's
+grace period, or `error`.
 """
 
 from __future__ import annotations

@@ -1,20 +1,16 @@
-"""Sends a request to a service every few milliseconds, and records each result.
-
-The demo and the benchmarks use this record to measure downtime. `lab.outages` computes it.
+"""Sends a request to a service every few milliseconds, and records each result for `lab.outages`.
 
     python -m quorate.lab.probes.prober --target 10.77.9.100:80 --record FILE
 
-At every tick the prober opens a new connection, even if earlier ones are still open. So an unresponsive server cannot
-slow down the requests. Each connection has its own timeout, so at most timeout/tick connections are open. The prober
-writes one JSON line as soon as a probe's result is known:
+Each request uses a new connection, so an unresponsive server cannot delay later requests. The requests are HTTP, or
+PostgreSQL queries with `--query`. Each result is one JSON line:
 
     {"sent_ms": 81234.071, "result": "ok", "latency_ms": 0.83, "node": "node2"}
 
-`sent_ms` is the boot time, which all nodes of a lab share. `result` is `ok` for status 200 and a complete body,
-`status` for any other status, `closed` if the connection closed early, and `limit` on timeout. For any other error, it
-is the errno name, such as `ECONNREFUSED`. `node` is the first word of the body. With `--query`, the service is a
-PostgreSQL server (`lab.probes.protocols`), and `result` can be `error`. After SIGTERM or SIGINT, the prober starts
-no new probe, waits until the open ones finish or time out, and exits with status 0.
+`sent_ms` is on CLOCK_BOOTTIME, and `node` is the node that responded. `result` is `ok`, `status` (an HTTP status other
+than 200), `error` (a failed query), `closed` (the connection closed early), `limit` (a timeout), or an errno name.
+
+After SIGTERM or SIGINT, the prober waits for its open requests, and exits with status 0.
 """
 
 from __future__ import annotations

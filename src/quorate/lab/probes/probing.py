@@ -1,8 +1,8 @@
-"""Runs a prober on the client network during a `with` block, to measure a service's outages.
+"""Runs a test client (the prober) during a `with` block, to measure a service's outages.
 
 For example, this measures the outages after a power loss:
 
-    with probing(lab, "10.77.9.100:80", path):
+    with run_prober(lab, "10.77.9.100:80", path):
         lab.power_off(1)
     found = find_outages(read_probes(path))
 """
@@ -28,9 +28,9 @@ EXIT_TIMEOUT_S: Final = 10.0
 def run_prober(
     lab: Lab, target: str, path: Path, options: Sequence[str] = (), program: str = "quorate.lab.probes.prober"
 ) -> Iterator[None]:
-    """Probe the target during the `with` block. `options` are extra options for the prober.
+    """Probe `target` during the `with` block, and record the results in `path`.
 
-    The first probe completes before the block starts, and all probes have completed when it ends.
+    The first probe completes before the block starts. Leaving the block waits for all remaining probes.
     """
     argv = python_module_argv(program, "--target", target, "--record", str(path), *options)
     # Without namespaces there is no client machine, and all nodes share one network.

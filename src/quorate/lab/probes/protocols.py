@@ -19,9 +19,9 @@ ProbeResult = tuple[str, str]
 
 @dataclass(frozen=True, slots=True)
 class ProbeProtocol:
-    """What the prober sends, and the function that parses the response.
+    """The request that the prober sends, and the parser for the response.
 
-    The function gets all bytes received so far, and whether the stream has ended. It returns None if it needs more.
+    The parser gets all bytes received so far, and whether the stream has ended. It returns None if it needs more.
     """
 
     request: bytes

@@ -27,10 +27,10 @@ RULE_TIMEOUT_S: Final = 600.0
 def check_on_machine(
     manifest: Manifest, file: Path | None, properties: Mapping[str, PropertyValue], say: Callable[[str], None]
 ) -> tuple[TypeCheck, ...]:
-    """Run a resource type through its lifecycle on a lab machine. Raises LabError, or Refused for invalid properties.
+    """Run the conformance test of a resource type on a throwaway lab machine, and return the results.
 
-    `file` contains the type, unless it is part of a package. `say` gets each rule's name before it is checked. A type
-    that runs systemd units gets a machine with systemd.
+    `file` is the type's source file, or None for an installed type. `say` is called with progress messages. Raises
+    LabError, or Refused for invalid properties.
     """
     resolve_properties(manifest, properties)
     if not can_use_namespaces():

@@ -1,7 +1,7 @@
-"""Tests a replicated type: injects many kinds of failure into a three-node cluster while clients write.
+"""Tests a replicated resource type: injects failures into a real three-node cluster while clients write.
 
-The cluster, the type and its programs are real. The type's author only supplies commands that write a number and read
-all numbers. The test tracks which writes were acknowledged, and verifies them after each failure.
+The type's author supplies two shell commands: one writes a number, and the other reads all numbers. After each failure,
+the test verifies that no acknowledged write was lost.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ _INSTALL: Final = read_script(__file__, "install")
 
 
 class ClientCommands(LocalValue, kw_only=True):
-    """A client's shell commands. The variable ADDRESS holds the group's virtual IP."""
+    """The test client's shell commands to write and read data. $ADDRESS holds the group's virtual IP."""
 
     write: str
     """Writes the number in the variable NUMBER. Exits with status 0 only if the write was acknowledged."""
@@ -98,7 +98,7 @@ class WriteLoad:
                         self._changed.notify_all()
 
     def try_commands(self) -> None:
-        """Verify the user's client commands by writing and reading back a number. Raise LabError if not."""
+        """Verify the client commands by writing a number and reading it back. Raise LabError on failure."""
         number = self._write_one()
         if number not in self._read(FIRST_READ_TIMEOUT_S):
             problem = f"it does not print the number {number}, which --write has written"
@@ -150,7 +150,7 @@ class WriteLoad:
 
 
 class FaultInjector:
-    """Injects failures into a replicated group. Each is a context manager that repairs everything on exit."""
+    """Injects failures into a replicated group. Each failure is a context manager that undoes it on exit."""
 
     def __init__(self, scenario: Scenario, group: str, choose: random.Random) -> None:
         self._scenario, self._lab, self._group, self._choose = scenario, scenario.lab, group, choose
@@ -262,7 +262,7 @@ class FaultInjector:
 
     @contextlib.contextmanager
     def _loss_of_all(self) -> Iterator[None]:
-        """Only data that the replicas have synced to disk survives this."""
+        """Power off all nodes, then power them on again. Only data that was synced to disk survives."""
         nodes = self._others("")
         for name in nodes:
             self._lab.power_off(name)
@@ -283,10 +283,10 @@ def check_replicas(
     seed: int,
     say: Callable[[str], None],
 ) -> tuple[TypeCheck, ...]:
-    """Run a replicated type on three machines that fail in random ways. Raises LabError.
+    """Test a replicated resource type on three machines that fail in random ways. Raises LabError.
 
-    `file` contains the type, unless it is part of a package. `options` are the `quorate resource create` options with
-    the resource's properties. `say` gets each failure before it is injected.
+    `file` is the type's source file, or None for an installed type. `options` are passed to `quorate resource create`.
+    `say` is called with progress messages.
     """
     if not can_use_namespaces():
         raise LabError("check_needs_root", type=manifest.name)

@@ -1,10 +1,9 @@
-"""Runs a resource type through its lifecycle on a lab machine, and checks it against the rules.
+"""The conformance test of a resource type, as a program that runs on a lab machine.
 
     python -m quorate.lab.type_check.trial TYPE|FILE
 
-`on_machine` starts this program there. It reads a `ConformanceTestRequest` from standard input, and prints a
-`ConformanceTestEvent` line when the check of a rule starts or ends. It calls the type's methods directly, with the same
-facilities as a resource host, so it can interrupt the type at any moment.
+The program reads a `ConformanceTestRequest` from standard input, and prints a `ConformanceTestEvent` line when a check
+starts or ends. It calls the type's methods directly, without a cluster, so that it can interrupt them at any moment.
 """
 
 from __future__ import annotations
@@ -320,7 +319,7 @@ class ConformanceTest:
         await self._call(resource, "terminate")
 
     async def _kill_all(self) -> None:
-        """Remove everything that the facilities created, as the sentinel does if a resource host exits."""
+        """Simulate a crash: kill the resource's processes and units, and remove its mounts and addresses."""
         if self._context is not None:
             self._context.has_lease = False  # the type's tasks would die with its host, so they may start nothing
             await self._context.processes.kill_all()
@@ -329,7 +328,7 @@ class ConformanceTest:
             await self._context.addresses.remove_all()
 
     async def _find_leftovers(self) -> list[MachineItem]:
-        """Gives the kernel a moment to clean up first."""
+        """Return what the resource has left on the machine, after giving the kernel a moment to clean up."""
         await _until(lambda: take_snapshot() <= self._before)
         return sorted(take_snapshot() - self._before)
 
@@ -338,7 +337,7 @@ class ConformanceTest:
             raise RuleViolation(f"this was left {moment}: {_describe(left)}", remedy)
 
     async def refresh_addresses(self) -> None:
-        """Keep extending the lifetimes of addresses, as a resource host's watchdog thread does."""
+        """Keep renewing the kernel lifetimes of the resource's IP addresses, as a real node does."""
         while True:
             await asyncio.sleep(LIFETIME_RENEW_INTERVAL_S / 2)
             if self._context is not None:
@@ -415,9 +414,9 @@ async def run_conformance_test(
 
 
 def _prepare_machine() -> None:
-    """Put overlays on the directories that the machine shares with the host.
+    """Cover the host's directories with overlays, and create the usual directories in /run.
 
-    Also create the directories in /run that services expect after a boot. A machine with systemd already has both.
+    Do nothing on a machine with systemd, which needs neither step.
     """
     if Path("/run/systemd/system").exists():
         return

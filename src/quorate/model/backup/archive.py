@@ -68,7 +68,7 @@ class BackupEntry(Value, frozen=True, kw_only=True):
 class BackupStatus(Value, frozen=True, kw_only=True):
     """The state of scheduled backups: the last successful backup, and the failures since then.
 
-    Times in seconds are wall-clock times. They are used only for scheduling, never for leases.
+    Timestamps are Unix times.
     """
 
     tried_at_s: float = 0.0

@@ -1,4 +1,4 @@
-"""Data types for checkpoints: files of a resource that are saved in the store and restored on its next node.
+"""Data types for checkpoints: a resource's files that are copied to etcd and restored on its next owner.
 
 `node.tasks.checkpoints` saves and restores them (behaviours 02 §9.2).
 """
@@ -24,7 +24,7 @@ class Checkpoint(Value, frozen=True, kw_only=True):
 
 
 class CheckpointState(Value, frozen=True, kw_only=True):
-    """The metadata of a checkpoint's content in the store.
+    """The metadata of the copy in etcd of a checkpoint (files that follow a resource to its next owner).
 
     Saving is double-buffered: new content is written to the inactive `slot`, and updating this record commits it.
     """
@@ -49,7 +49,7 @@ class CheckpointState(Value, frozen=True, kw_only=True):
 
     @property
     def max_chunks(self) -> int:
-        """Return the maximum number of chunks that either slot may contain."""
+        """Return an upper bound on the number of chunks in etcd, in each of the two buffers (slots)."""
         return max(self.chunks, self.begun_chunks)
 
 
@@ -68,6 +68,6 @@ class FileEntry(Value, frozen=True, kw_only=True):
 
 
 class FileTree(Value, frozen=True, kw_only=True):
-    """A file, or a directory with all its content, sorted by path. No entries means that the path does not exist."""
+    """A file or a directory tree, as entries sorted by path. There are no entries if the path does not exist."""
 
     entries: tuple[FileEntry, ...] = ()

@@ -1,7 +1,7 @@
-"""Checks that every node runs to see whether it is fit to own groups, and their results (decision 0252).
+"""Node checks, which test whether a node is fit to own groups, and their results (decision 0252).
 
-A check is cluster-wide and tests the node: can it reach its gateway, does it have free space? A health check
-(`resources.health_check`) belongs to one resource and tests that.
+A node check is configured once, and every node runs it on itself, for example by pinging the gateway. For the health
+checks of resources, see `resources.health_check`.
 """
 
 from __future__ import annotations
@@ -84,10 +84,10 @@ CheckTarget = HealthCheck | PingCheck | LinkCheck | FreeSpaceCheck
 
 
 def parse_target(text: str) -> CheckTarget | None:
-    """Parse a check target. Return None if it is invalid.
+    """Parse what a node check probes. Return None if the text is invalid.
 
-    Valid forms are those of a health check, `ping://ADDRESS`, `link:INTERFACE`, `free:/PATH:10%` and `free:/PATH:5GiB`.
-    Ping takes no host name, because the check would then fail whenever DNS does.
+    Valid forms are `ping://ADDRESS`, `link:INTERFACE`, `free:/PATH:10%`, `free:/PATH:5GiB`, and those of
+    `parse_health_check`. Ping takes no host name, because the check would then fail whenever DNS does.
     """
     if not text.isprintable():
         return None

@@ -30,7 +30,7 @@ class DrillDowntime(Value, frozen=True, kw_only=True):
 
 
 class Drill(Value, frozen=True, kw_only=True):
-    """A failover drill (a deliberately injected failure) and its result. Times are the coordinator's Unix times."""
+    """A failover drill (a deliberately injected failure) and its result. Timestamps are Unix times."""
 
     id: str
     """The ID of the change that requested the drill."""

@@ -1,7 +1,7 @@
 """The request and response with which a machine becomes a node of an existing cluster (design §8).
 
-`control.nodes.join` validates the request (`POST /v1/join`). The new node is not admitted yet: `core.authority` decides
-when it may take part.
+`control.nodes.join` validates the request (`POST /v1/join`). Joining only registers the node. `core.authority` decides
+later when the node becomes an active member.
 """
 
 from __future__ import annotations
@@ -61,8 +61,8 @@ class EnrolmentResponse(Value, frozen=True, kw_only=True):
 class TokenRecord(Value, frozen=True, kw_only=True):
     """The record of a join token, stored under the hash of its secret.
 
-    `used_by` is the hash of the public key that used the token. If the response was lost, the same machine can retry
-    and gets the same node number.
+    `used_by` is the hash of the joining machine's public key. It lets that machine retry after a lost response, and get
+    the same node number.
     """
 
     created_at: str
@@ -84,7 +84,7 @@ class TokenRecord(Value, frozen=True, kw_only=True):
 
 
 class AuditRecord(Value, frozen=True, kw_only=True):
-    """The audit log entry of one change: who made it, when and why. It is written in the change's transaction."""
+    """The audit log entry of one change: who made it, when and why. It is committed with the change."""
 
     at: str
     author: str

@@ -1,7 +1,7 @@
 """Fault domains: sites, racks and chassis, whose nodes can fail together (behaviours 01 §9).
 
-A node's spec names the fault domains that contain it, so heartbeats and placement need no other record. The record here
-adds descriptions, and fault domains without nodes.
+Each node's spec names the node's fault domains. The records in this module only add descriptions, and list fault
+domains that have no nodes.
 """
 
 from __future__ import annotations

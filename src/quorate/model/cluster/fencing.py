@@ -37,14 +37,14 @@ _AGENT: Final = re.compile(r"fence_[a-z0-9_]{1,60}")
 
 
 def is_fence_agent_name(name: str) -> bool:
-    """Return True if this is a valid fence agent name. Paths are not, because all agents are in one directory."""
+    """Return True if `name` is a valid fence agent name, such as `fence_ipmilan`. A path is not valid."""
     return _AGENT.fullmatch(name) is not None
 
 
 def is_unsafe_cycle_method(name: str, value: str) -> bool:
     """Return True for the fence agent parameter `method=cycle`, which can report success while the node still runs.
 
-    With it, an agent only sends the reboot command. Otherwise it waits until the device reports that the power is off.
+    With that method, the agent sends a reboot command without waiting until the power is off.
     """
     return name == "method" and value.strip('" ').lower() == "cycle"
 

@@ -1,7 +1,7 @@
 """A node's reports of periods in which it had no lease or stalled (design §4 rule 15).
 
-They are informational only, and appear in incidents, availability reports and advice. Durations are measured on the
-reporting node's clock.
+The reports are only shown to users; no failover decision depends on them. Durations are measured on the reporting
+node's clock.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Defines the records that decide which nodes may run groups: coordinator, member records, join requests (design §4).
+"""The membership records in etcd, which determine the nodes that may run groups (design §4).
 
-`core.authority` has the rules for the use of these records.
+`core.authority` has the rules for writing these records.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ StopProof = Literal["lease_over", "watchdog", "released", "ended", "fenced", "co
 
 
 class CoordinatorRecord(Value, frozen=True, kw_only=True):
-    """The current coordinator and its epoch, which increases with every change."""
+    """Which node is the coordinator (the cluster's leader). `epoch` increases with each new coordinator."""
 
     node: int
     epoch: int
@@ -26,9 +26,9 @@ class CoordinatorRecord(Value, frozen=True, kw_only=True):
 
 
 class ClusterFormationRecord(Value, frozen=True, kw_only=True):
-    """When the cluster was last formed, and which nodes were expected then.
+    """When the cluster was last formed, and which nodes were expected to join it.
 
-    After a cold start, this only affects the start order of groups (behaviours 03 §12).
+    The record affects how groups are started after a cold start of the cluster (behaviours 03 §12).
     """
 
     epoch: int
@@ -41,9 +41,9 @@ class ClusterFormationRecord(Value, frozen=True, kw_only=True):
 
 
 class PowerOffAttestation(Value, frozen=True, kw_only=True):
-    """An operator's or fence device's confirmation that a node suspected of failure is powered off (rule 10).
+    """An operator's or fence device's confirmation that an unreachable node is powered off (design §4 rule 10).
 
-    It is stored inside the suspicion record, so a live node that clears the suspicion also clears this.
+    The confirmation is part of the `SuspicionRecord`, so a node that is still alive deletes both together.
     """
 
     kind: AttestationKind
@@ -55,7 +55,7 @@ class PowerOffAttestation(Value, frozen=True, kw_only=True):
 
 
 class SuspicionRecord(Value, frozen=True, kw_only=True):
-    """The record that a node's heartbeats are missing. If the node is alive, it clears the record."""
+    """The record that a node is suspected of failure because its heartbeats are missing."""
 
     id: str
     author: int
@@ -92,7 +92,7 @@ class MemberRecord(Value, frozen=True, kw_only=True):
 
 
 class NodeFailureHistory(Value, frozen=True, kw_only=True):
-    """The recent failures of a node, counted for its quarantine and the expulsion limit (behaviours 02 §6)."""
+    """A node's recent failures, counted to enforce the limits on repeated failures (behaviours 02 §6)."""
 
     last_counted: str = ""
     """The last incarnation whose end was counted."""
@@ -104,7 +104,7 @@ class NodeFailureHistory(Value, frozen=True, kw_only=True):
 
 
 class WatchdogStatus(Value, frozen=True, kw_only=True):
-    """A node's watchdog status: the incarnation in which it was armed, and its timeout."""
+    """A node's report that its watchdog is armed, with the timeout. It is valid until the node restarts."""
 
     incarnation: str
     timeout_s: float = 0.0

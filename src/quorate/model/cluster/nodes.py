@@ -52,12 +52,12 @@ class NodeSpec(Value, frozen=True, kw_only=True):
 
     @property
     def quorum_client_port(self) -> int:
-        """The client port of the quorum resource's etcd member, when this node hosts it (7412 by default)."""
+        """The client port of the extra tiebreaker etcd member, when this node hosts it (7412 by default)."""
         return self.client_port + 10
 
     @property
     def quorum_peer_port(self) -> int:
-        """The peer port of the quorum resource's etcd member, when this node hosts it (7413 by default)."""
+        """The peer port of the extra tiebreaker etcd member, when this node hosts it (7413 by default)."""
         return self.peer_port + 10
 
 

@@ -1,8 +1,8 @@
 """Records of networks and network interfaces (behaviours 01 §5, behaviours 05 §6 and §7).
 
 A network is a subnet that nodes share, or an IPv4 and an IPv6 subnet on the same NICs. A network interface is one
-node's connection to one network. It has no record of its own: its state is derived from the node's status records
-(`core.network.network_state`). `model.common_properties` describes the settable fields.
+node's connection to one network. Interfaces are not stored; `core.network.network_state` derives their state from the
+nodes' reports.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class NetworkSpec(Value, frozen=True, kw_only=True):
 
     @property
     def effective_metric(self) -> int:
-        """The network's routing metric (lower is preferred). An automatic metric prefers cluster-only networks."""
+        """The network's metric (lower is preferred). With `auto_metric`, cluster-only networks get a lower one."""
         if not self.auto_metric:
             return self.metric
         return DEFAULT_NETWORK_METRIC - 10 if self.role == "cluster" else DEFAULT_NETWORK_METRIC

@@ -1,8 +1,7 @@
-"""This software's release number, and the oldest compatible one (behaviours 02 §2.1, decision 0043).
+"""This software's version, and its protocol release numbers (behaviours 02 §2.1, decision 0043).
 
-The release is incremented when records or datagrams change so that an older release would misread them. `VERSION` is
-for display only. A cluster's functional level is the release whose records it may contain. `core.membership.versions`
-compares the releases of nodes.
+`VERSION` is for display only. Compatibility depends on `PROTOCOL_RELEASE`, which is incremented whenever older software
+would misread new records or datagrams. `core.membership.versions` compares the releases of nodes.
 """
 
 from __future__ import annotations
@@ -18,9 +17,9 @@ MIN_COMPATIBLE_RELEASE: Final = 3
 
 
 class SoftwareInfo(Value, frozen=True, kw_only=True):
-    """The software versions that a node reports. It is compatible with releases `lowest_release` to `release`.
+    """The software versions that a node reports.
 
-    The defaults describe version 1.0.0, and apply to a node that has not reported.
+    The node supports protocol releases `lowest_release` to `release`. The defaults describe Quorate 1.0.0.
     """
 
     version: str = ""

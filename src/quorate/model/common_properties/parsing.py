@@ -1,7 +1,6 @@
-"""Look up and validate common properties, and convert between their values and record fields.
+"""Look up and validate the built-in ("common") properties, and convert them to and from record fields.
 
-A record stores a list as a tuple, quantities as a dict, and the default `NEVER_MS` as None. Other values are stored
-unchanged.
+In a record, a list becomes a tuple, `name=amount` entries become a dict, and an infinite default becomes None.
 """
 
 from __future__ import annotations
@@ -35,9 +34,9 @@ def find_common_property(definitions: tuple[PropertyDefinition, ...], name: str)
 def parse_common_properties(
     kind: PropertySchema, given: Mapping[str, PropertyValue], where: str
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
-    """Validate user-supplied property values. Return them under their canonical names, with all problems.
+    """Validate user-supplied property values. Return the values by canonical name, and all problems found.
 
-    None selects the default. A choice may also be given by its numeric value in Windows failover clusters.
+    A value of None selects the default. An enum value may also be given as its number in Windows failover clusters.
     """
     if too_many := check_property_count(given, len(kind.settable), kind.name, where):
         return {}, [too_many]
@@ -57,7 +56,7 @@ def parse_common_properties(
 
 
 def _normalize_value(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
-    """Resolve a choice that is given by its WSFC number, or parse an amount such as `5s`."""
+    """Convert a Windows failover cluster enum number to its name, or parse an amount such as `5s`."""
     numbers = {str(number): choice for number, choice in enumerate(definition.choices) if definition.reference_alias}
     return numbers.get(str(value), parse_property_value(definition, value))
 
@@ -86,7 +85,7 @@ def to_property_values(record: Value, definitions: tuple[PropertyDefinition, ...
 def validate_record_properties(
     kind: PropertySchema, record: Value, definitions: tuple[PropertyDefinition, ...]
 ) -> list[Problem]:
-    """Validate the given properties of an existing record as if a user had entered them. Defaults are skipped."""
+    """Validate a stored record's non-default values for the properties in `definitions`. Return all problems."""
     given = to_property_values(record, definitions)
     changed = {d.name: given[d.name] for d in definitions if given[d.name] != d.default}
     return parse_common_properties(kind, changed, "properties")[1]

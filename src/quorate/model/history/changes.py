@@ -1,8 +1,7 @@
-"""How the history stores the old and new values of each configuration change.
+"""Records of the old and new values of each configuration change (decision 0072).
 
-They are stored next to the change's audit record (decision 0072), as JSON objects without defaults, and only for
-configuration records (`control.execution.specs`). A large record is compressed, because it is part of the change's
-size-limited transaction.
+The values are written in the same etcd transaction as the change and its audit record. Transactions have a size limit,
+so large values are compressed.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The outcome of the planned moves that one change, such as a move or a drain, requested.
+"""Records of the outcome for each group that an administrator's request, such as a drain, has moved.
 
 `core.incidents.planned_moves` creates these records.
 """

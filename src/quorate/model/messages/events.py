@@ -1,7 +1,7 @@
 """Messages for cluster events, and for the entries in an incident's timeline.
 
-The code of an event is its kind. If one kind has several texts, a dotted suffix selects one: `network_state.down` is a
-text of the kind `network_state`. The placeholder `{name}` is the name of the affected object.
+Messages are keyed by event kind, such as `network_state`. If a kind has several messages, a suffix selects one:
+`network_state.down`. The placeholder `{name}` is the name of the affected object.
 """
 
 from __future__ import annotations

@@ -12,16 +12,15 @@ from quorate.model.text.formatting import without_error_codes
 class Message(NamedTuple):
     """The template of one user-facing error, warning or event, with its cause and remedy.
 
-    `text` names the object and what is wrong, or what happened. `cause` says when the message appears; only
-    docs/reference/messages.md shows it. `remedy` says what to do next, and is empty if there is nothing to do.
+    `text` says what is wrong or what happened. `cause` explains when the message appears, and is shown only in
+    docs/reference/messages.md. `remedy` says what to do next, and may be empty.
 
-    `text` and `remedy` have placeholders such as `{group}`, for names, numbers and lists. There are two conversions:
+    `text` and `remedy` can have placeholders:
 
-    - `{node!n}`: prefix a node's name with "node", unless it already starts with that.
-    - `{group!q}`: shell-quote a name inside a command.
-
-    docs/reference/messages.md shows a placeholder as its name in capitals, or as the text after a colon:
-    `{detail:NUMBER}`. Only `{steps}` takes whole sentences; the text after its colon is the most common remedy.
+    - `{group}`: a name, number or list. Only `{steps}` may hold whole sentences.
+    - `{node!n}`: a node's name, prefixed with "node" unless it already starts with that word.
+    - `{group!q}`: a shell-quoted name, for use in a command.
+    - `{detail:NUMBER}`: the documentation shows `NUMBER` here, instead of the default `DETAIL`.
     """
 
     text: str

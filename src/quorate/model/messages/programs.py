@@ -1,4 +1,4 @@
-"""Messages about resource hosts, processes and agents on a node."""
+"""Messages about the processes that run resources on a node: host processes, programs and OCF agents."""
 
 from __future__ import annotations
 

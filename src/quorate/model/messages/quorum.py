@@ -1,4 +1,4 @@
-"""Messages about quorum, votes, light witnesses, witness hosts and the coordinator."""
+"""Messages about quorum, votes, witnesses, and the coordinator (the cluster's leader node)."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Messages that explain the cluster's decisions about groups and nodes (design §1, promise 5).
 
-The cluster database stores only the code of a reason, and up to three values: `node`, `subject` and `detail`.
+The cluster database stores only a message's code, and the values of its placeholders `node`, `subject` and `detail`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Messages about disks, directories and objects that hold the quorum resource."""
+"""Messages about quorum storage: the shared disk, directory or object store that breaks ties."""
 
 from __future__ import annotations
 

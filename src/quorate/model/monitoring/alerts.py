@@ -84,7 +84,7 @@ class Alert(Value, frozen=True, kw_only=True):
 
     @property
     def full_text(self) -> str:
-        """The alert's message, followed by the messages of the alerts that it includes."""
+        """The alert's message, followed by the messages of other alerts with the same root cause."""
         return "; ".join((self.what, *self.consequences))
 
     @property

@@ -1,7 +1,6 @@
 """Records of each group's downtime, by month and cause (decision 0188).
 
-`core.incidents.interruptions` detects interruptions, and the coordinator records them. All times are wall times in
-seconds, and are informational only.
+`core.incidents.interruptions` detects the outages. Timestamps are Unix times, and are used only for reports.
 """
 
 from __future__ import annotations
@@ -58,7 +57,7 @@ class GroupAvailability(Value, frozen=True, kw_only=True):
 
 
 class CoordinatorActivity(Value, frozen=True, kw_only=True):
-    """When a coordinator was last active. Its successor uses this to compute how long the cluster had none."""
+    """When the cluster's leader node was last active. The next leader uses this to compute the downtime."""
 
     at_s: float
     stopping: bool = False

@@ -1,7 +1,7 @@
-"""The record of a failure that moved groups: its cause, timeline and phase durations (promise 5).
+"""Records of incidents: failures that affected groups, with their cause, timeline and phase durations.
 
-`core.incidents` decides when an incident starts and ends. Times in milliseconds are relative to its start, on the clock
-of the node that wrote the record.
+`core.incidents` decides when an incident starts and ends. Times in milliseconds are relative to the incident's start,
+on the clock of the node that wrote the record.
 """
 
 from __future__ import annotations

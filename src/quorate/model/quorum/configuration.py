@@ -1,7 +1,7 @@
-"""Defines the quorum configuration in the cluster database (design §3, behaviours 02 §8).
+"""The quorum configuration, and the nodes' reports about quorum storage (design §3, behaviours 02 §8).
 
-This module also defines the nodes' reports about the quorum storage. `core.quorum.votes` decides how votes change, and
-`core.quorum.storage_claims` decides which node controls the storage.
+Quorum storage is a shared disk, directory or object store that breaks ties. `core.quorum.votes` decides how votes
+change, and `core.quorum.storage_claims` decides which node controls the storage.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ QUORUM_MEMBER_NAME: Final = "quorum"
 class QuorumSpec(Value, frozen=True, kw_only=True):
     """The quorum configuration, which determines which partition of the cluster may continue.
 
-    An administrator sets `model`, `kind` and `path`. The other fields show how far the cluster has applied them.
+    An administrator sets `model`, `kind` and `path`. Fields such as `votes` track the progress of applying them.
     """
 
     model: QuorumModel = "node_majority"
@@ -57,7 +57,7 @@ class QuorumSpec(Value, frozen=True, kw_only=True):
 
 
 class QuorumStorageStatus(Value, frozen=True, kw_only=True):
-    """One node's status report about the shared quorum storage or the light witness."""
+    """One node's status report about the tiebreaker storage: a quorum disk, file share or object store."""
 
     incarnation: str
     controls_storage: bool = False
@@ -83,7 +83,7 @@ class QuorumStorageStatus(Value, frozen=True, kw_only=True):
 
 
 class ForcedQuorum(Value, frozen=True, kw_only=True):
-    """The record of a start with forced quorum, which used the data of one node (behaviours 02 §8.9)."""
+    """The record that an administrator forced quorum, using the etcd data of one node (behaviours 02 §8.9)."""
 
     at: str
     author: str

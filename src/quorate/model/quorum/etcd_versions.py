@@ -1,7 +1,7 @@
 """The etcd versions that nodes report, and which upgrades are safe (decision 0246).
 
-A *series* is a major.minor version, such as 3.5. The data format is that of the oldest series that any member runs.
-Once all members run the next series, etcd converts the data irreversibly.
+A *series* is a major.minor version, such as 3.5. etcd uses the data format of the oldest series among its members. Once
+all members run the next series, etcd converts the data irreversibly.
 """
 
 from __future__ import annotations

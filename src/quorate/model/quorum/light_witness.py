@@ -35,6 +35,6 @@ class LightWitnessRecord(Value, frozen=True, kw_only=True):
 def next_witness_record(
     previous: LightWitnessRecord | None, seen: int, *, cluster: str, holder: int, claim: str
 ) -> LightWitnessRecord:
-    """Build the next light witness record, with a generation above both that of `previous` and `seen`."""
+    """Build the next tiebreaker record. Its generation exceeds both `previous.generation` and `seen`."""
     generation = max(previous.generation if previous is not None else 0, seen) + 1
     return LightWitnessRecord(cluster=cluster, generation=generation, holder=holder, claim=claim)

@@ -1,13 +1,13 @@
-"""Parse and validate the address of a light witness (design §3, decision 0036).
+"""Parse the address of a light witness: a tiebreaker on a file share or in an object store (decision 0036).
 
-The address is stored in the cluster database, so it never contains credentials. The valid forms are:
+The address is stored in the cluster database, so it never contains credentials. The valid forms are (design §3):
 
     share   /path/of/a/directory
     s3      s3://BUCKET[/PREFIX]?region=NAME[&endpoint=URL]
     azure   azure://CONTAINER[/PREFIX]?account=NAME[&endpoint=URL]
 
-There is no percent-decoding: characters that would need it are rejected. Only this module fills in defaults, so a
-node's environment cannot change what an address means.
+Characters that would need percent-encoding are rejected. Defaults never come from environment variables, so an address
+means the same on every node.
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ LightWitnessKind = Literal["share", "s3", "azure"]
 
 
 class ShareAddress(Value, frozen=True, kw_only=True, tag="share"):
-    """The location of a light witness on a file share. The path is the same on every node."""
+    """The location of the tiebreaker record on a file share. The path is the same on every node."""
 
     path: str
 
 
 class S3Address(Value, frozen=True, kw_only=True, tag="s3"):
-    """The location of a light witness in an S3 bucket."""
+    """The location of the tiebreaker record in an S3 bucket."""
 
     bucket: str
     prefix: str
@@ -39,7 +39,7 @@ class S3Address(Value, frozen=True, kw_only=True, tag="s3"):
 
 
 class AzureAddress(Value, frozen=True, kw_only=True, tag="azure"):
-    """The location of a light witness in an Azure Blob Storage container."""
+    """The location of the tiebreaker record in an Azure Blob Storage container."""
 
     container: str
     prefix: str
@@ -63,7 +63,7 @@ _MAX_PREFIX_LENGTH: Final = 512
 
 
 def parse_light_witness_address(kind: LightWitnessKind, text: str) -> LightWitnessAddress:
-    """Parse a light witness address. Raise Refused with all problems."""
+    """Parse the address of a file share, S3 or Azure witness. Raise Refused with all problems."""
     match kind:
         case "share":
             return _share(text)
@@ -140,7 +140,7 @@ def _split_url(
 
 
 def _unknown_option_problem(key: str, known: tuple[str, ...]) -> Problem:
-    """The option's value is never included, because it can be a secret."""
+    """Build the error for an unknown URL option. It omits the option's value, which could be a secret."""
     if is_secret_name(key):
         return error("light_address_secret", where="witness", option=quote_name(key))
     similar = suggest_name(key, known)

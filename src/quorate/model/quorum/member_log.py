@@ -1,6 +1,6 @@
-"""The Raft log position of a node's etcd member, which reveals a disk that was rolled back.
+"""The Raft log position of a node's etcd member, used to detect a disk that was rolled back.
 
-Standard library only: the sentinel loads this module.
+The node's supervisor process (the sentinel) imports this module, so it may use only the standard library.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import NamedTuple
 class RaftLogPosition(NamedTuple):
     """The position of the Raft log on an etcd member's disk.
 
-    It only increases. If it is lower than before, the disk was restored from a backup or snapshot.
+    A position that is lower than before means that the disk was restored from a backup or snapshot.
     """
 
     member: str

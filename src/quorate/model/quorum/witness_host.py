@@ -1,6 +1,6 @@
-"""Defines the values for witness hosts: third machines that give clusters one vote and run no groups (design §3).
+"""Data types for witness hosts: extra machines that add one quorum vote and run no groups (design §3).
 
-`control.nodes.join_witness` checks the requests of witness hosts. `node.witness.witness_host` runs on the witness host.
+`control.nodes.join_witness` validates their requests. `node.witness.witness_host` is the code that runs on them.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class WitnessJoinRequest(Value, frozen=True, kw_only=True):
 
 
 class WitnessPeerNode(Value, frozen=True, kw_only=True):
-    """The data about a node that a witness host needs."""
+    """One cluster node as a witness host knows it: name, addresses, ports and public key hash."""
 
     node: int
     name: str
@@ -101,9 +101,9 @@ class WitnessHostState(Value, frozen=True, kw_only=True):
 
 
 class WitnessLogPosition(Value, frozen=True, kw_only=True):
-    """The log position of a witness host's etcd member.
+    """The Raft log position of a witness host's etcd member, used to detect a disk that was rolled back.
 
-    The witness host reports it to the nodes. Each responds with the newest position that it knows for that member.
+    The witness host sends its position to the nodes. Each node replies with the newest position that it has recorded.
     """
 
     member: str

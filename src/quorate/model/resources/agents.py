@@ -31,10 +31,10 @@ def is_ocf_agent_type(type_name: str) -> bool:
 
 
 def unsupported_agent_reason(name: str, actions: Collection[str] = ()) -> str:
-    """Return why Quorate does not support an OCF agent, as a phrase to follow its name; empty if it is supported.
+    """Return why Quorate does not support an OCF agent, such as "only works with ...", or "" if it does.
 
-    `name` excludes the provider. An agent whose `actions` include promote and notify is assumed to need several
-    instances.
+    `name` excludes the provider. An agent whose `actions` include promote and notify is assumed to need instances on
+    several nodes, which is unsupported.
     """
     has_replicas = "promote" in actions and "notify" in actions and name not in _WORK_ALONE
     return _REFUSED.get(name, _REPLICATES if has_replicas else "")
@@ -43,7 +43,7 @@ def unsupported_agent_reason(name: str, actions: Collection[str] = ()) -> str:
 def ocf_instance_name(resource_id: str) -> str:
     """Return the `OCF_RESOURCE_INSTANCE` value for a resource.
 
-    Agents name their pid files, state files and containers after it, so it must be unique on the node and stable while
-    the resource runs. That is why it uses the resource's id, not its name.
+    Agents name their pid files, state files and containers after this value, so it must be unique and stable. It is
+    therefore based on the resource's ID, which survives a rename.
     """
     return f"quorate-{resource_id}"

@@ -1,7 +1,7 @@
-"""Expand each instance of a cloned group into an ordinary group (decision 0259).
+"""Derive an ordinary group for each instance of a cloned group (decision 0259).
 
-The store has a cloned group only once. An instance belongs to one node and never moves. Its ID, like those of its
-resources, has the node number appended: `ID@2`. Users call it `proxy@node2`.
+etcd stores only the cloned group. Each instance belongs to one node and never moves. The IDs of an instance and of its
+resources end with the node number (`ID@2`); users see the node name instead (`proxy@node2`).
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def instance_group_spec(spec: GroupSpec, node: int, node_name: str) -> GroupSpec
 
 
 def can_be_cloned(spec: ResourceSpec) -> bool:
-    """Return True if the resource may be cloned. Checkpoints rule that out, because they have one writer."""
+    """Return True if the resource may be cloned. One with checkpoints (files saved in etcd) may not."""
     return spec.can_be_cloned and not spec.checkpoints
 
 
@@ -54,7 +54,7 @@ def instance_resource_spec(spec: ResourceSpec, node: int) -> ResourceSpec:
 
 
 def instance_intent(intent: GroupIntent, node: int) -> GroupIntent:
-    """Derive the desired state of one node's clone instance from that of the cloned group."""
+    """Derive the desired state of one node's clone instance from the desired state of the cloned group."""
 
     def of_instance(table: dict[str, T]) -> dict[str, T]:
         return {resource: entry for resource, entry in table.items() if instance_node(resource) == node}

@@ -36,7 +36,7 @@ class RestoreTarget(Value, frozen=True, kw_only=True):
 
 
 class DatabaseJobRequest(Value, frozen=True, kw_only=True):
-    """A request to run a PostgreSQL backup or restore job on a node. Repeating it only returns the job's state."""
+    """A request to run a PostgreSQL backup or restore job. Sending it again polls the job's state."""
 
     group: str
     id: str
@@ -109,5 +109,5 @@ class DatabaseJobStatus(Value, frozen=True, kw_only=True):
 
 
 def substitute_group_name(text: str, group: str) -> str:
-    """Replace the placeholder GROUP in the commands that a resource's message suggests with the group's name."""
+    """Insert the group's name for the placeholder GROUP in the shell commands that a message quotes."""
     return text.replace(" GROUP`", f" {shlex.quote(group)}`")

@@ -1,11 +1,10 @@
-"""Parse and format dependency expressions (behaviours 03 §3.2).
+"""Parse and format dependency expressions, such as `(a or b) and c` (behaviours 03 §3.2).
 
-An expression says which resources must be online before another one. It consists of clauses joined by `and` or a comma.
-Each clause is one resource, or alternatives in parentheses: `(a or b) and c`. Without `and`, the parentheses are
-optional. Keywords are case-insensitive. A name with spaces, or one like `or`, needs brackets: `[web site]`.
+An expression lists the resources that must be online before a dependent resource starts. Clauses are joined by `and` or
+a comma. Each clause is one resource, or alternatives joined by `or`. Keywords are case-insensitive. A name that is a
+keyword or contains spaces needs brackets: `[web site]`.
 
-In Python, an expression is a tuple of clauses, each a tuple of alternatives. The parser makes one pass, and reports
-every error with its position.
+A parsed expression is a tuple of clauses, and each clause is a tuple of alternatives.
 """
 
 from __future__ import annotations
@@ -134,7 +133,7 @@ def referenced_resources(expression: DependencyExpression) -> tuple[str, ...]:
 
 
 def optional_dependencies(dependencies: Mapping[str, DependencyExpression]) -> set[str]:
-    """Return the resources that are needed only as alternatives in "or" dependencies, directly or transitively."""
+    """Return the resources that are needed only as an "or" alternative, or only by such alternatives."""
     needed_by: dict[str, set[str]] = {}
     for resource, expression in dependencies.items():
         for part in expression:

@@ -1,8 +1,7 @@
-"""Defines the keys that the programs of a group store in the cluster database, and the node attributes of OCF agents.
+"""The key-value data that a group's programs store in etcd, and the node attributes that OCF agents set.
 
-All keys and attributes of a group are one record. So they are deleted with the group in one step, and their number and
-size can be limited without further reads. The values that the type of a resource stores have the same form and the
-same limits, but each resource has a record of its own for them.
+One record holds all keys and attributes of a group, so a single read suffices to enforce the size limits. Each resource
+has a separate record of the same form, for the values that its resource type stores.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""Defines the additional health check of a resource: an HTTP request, a TCP connection or a command.
+"""A resource's user-defined health check: an HTTP request, a TCP connection or a command (decision 0214).
 
-An administrator can give any resource such a check, whatever its type is. The resource must also pass the health checks
-of its own type. The resource host runs the check, and the owner decides what a failure means (decision 0214).
+Any resource can have such a check, in addition to the built-in checks of its resource type.
 """
 
 from __future__ import annotations

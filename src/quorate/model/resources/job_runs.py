@@ -1,6 +1,6 @@
-"""Defines the runs of a Scheduled Job, which the owner of its group records in the cluster database.
+"""The run history of `scheduled_job` resources, stored in the cluster database.
 
-A run is recorded before its program starts. So the next owner knows that it has begun, even if the owner was lost.
+A run is recorded before its program starts. So after a failover, the new owner knows that the run had begun.
 """
 
 from __future__ import annotations

@@ -67,5 +67,5 @@ class PreflightRequest(Value, frozen=True, kw_only=True):
 
     @property
     def properties(self) -> Mapping[str, PropertyValue]:
-        """Return the private properties under their current names."""
+        """Return the type-specific properties, with deprecated 1.x names replaced by the current ones."""
         return with_current_names(self.type, self.stored_properties)

@@ -1,7 +1,7 @@
-"""Per-node overrides of a resource's properties, such as `network@n2` (decision 0255).
+"""Per-node overrides of a resource's properties: `network@n2` sets `network` on node n2 (decision 0255).
 
-They are stored among the resource's other properties. Users give the node's name, but the store has its number, so that
-a node can be renamed.
+Overrides are stored with the resource's other properties. The stored key has the node's number instead of its name, so
+that the node can be renamed.
 """
 
 from __future__ import annotations

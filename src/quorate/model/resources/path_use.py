@@ -1,4 +1,4 @@
-"""Declares with which privileges a path-valued property is accessed. `files.path_uses` has the safety checks."""
+"""Classifies the paths in resource properties by the privileges with which they are accessed."""
 
 from __future__ import annotations
 
@@ -6,10 +6,9 @@ import enum
 
 
 class PathUse(enum.Enum):
-    """With which privileges a path in a resource property is accessed, which determines its safety check.
+    """How a path in a resource property is accessed. This selects its safety check in `files.path_uses`.
 
-    An unprivileged user may own a directory in the path, and can put a symlink there at any time. The cluster warns
-    about an unsafe path when the property is set.
+    The checks are needed because an unprivileged user who owns a directory in the path can plant a symlink there.
     """
 
     USER_ONLY = "user_only"

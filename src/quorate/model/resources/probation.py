@@ -1,8 +1,7 @@
-"""Digests of the configurations with which a resource has been online, and so passed its probation (decision 0091).
+"""Digests that identify the known-good configurations of a resource (decision 0091).
 
-A resource's failure may move other resources only after it has been online with its current configuration. The status
-records in `model.resources.workload` list these known-good digests. A health check has a separate probation (decision
-0214).
+A resource is on *probation* until it has been online once with its current configuration. During probation, its failure
+does not move other resources. A health check has its own probation (decision 0214).
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ class _DigestInput(Value, frozen=True, kw_only=True):
 def settings_digest(spec: ResourceSpec) -> str:
     """Return a digest of the settings that determine whether a resource can work: its type, properties and secrets.
 
-    If there are per-node overrides, a second digest that includes them follows after a colon.
+    With per-node overrides, the result is `A:B`, where digest A excludes the overrides and digest B includes them.
     """
     secrets = tuple(sorted((name, secret.set_by) for name, secret in spec.secrets.items()))
     general = without_overrides(spec.stored_properties)
@@ -45,15 +44,15 @@ def settings_digest(spec: ResourceSpec) -> str:
 
 
 def has_passed_probation(digest: str, proven: Iterable[str]) -> bool:
-    """Return True if a resource's settings `digest` is among the known-good ones in `proven`.
+    """Return True if a resource's configuration `digest` is among the known-good digests in `proven`.
 
-    Per-node overrides are ignored: a wrong one affects only one node, so it must not prevent a failover.
+    Per-node overrides are ignored: a bad override affects only one node, so it must not prevent a failover.
     """
     return any(one.partition(":")[0] == digest.partition(":")[0] for one in proven)
 
 
 def health_check_digest(spec: ResourceSpec) -> str:
-    """Return the digest of the settings that decide if the resource's health check can pass; empty without a check."""
+    """Return a digest of the resource's health check target, user and timeout, or "" if it has no check."""
     settings = (spec.health_check, spec.health_check_user, str(spec.health_check_timeout_ms))
     return _digest("\0".join(settings).encode()) if spec.health_check else ""
 

@@ -1,6 +1,6 @@
-"""The levels of evidence that a lost node has stopped, one of which a group requires before failover (design §4).
+"""The levels of evidence that a lost node has stopped: lease expiry, watchdog reset, or fencing.
 
-`core.fencing.required_proof` decides which evidence satisfies which level.
+Each group requires one of these levels before it may fail over (design §4, `core.fencing.required_proof`).
 """
 
 from __future__ import annotations

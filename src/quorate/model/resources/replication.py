@@ -44,9 +44,9 @@ AcceptableLoss = Literal["none", "any"]
 
 
 class CommitQuorum(Value, frozen=True, kw_only=True):
-    """The synchronous replication setting: a commit is acknowledged once `copies` of the standbys `members` have it.
+    """The synchronous replication setting: how many standbys must have a commit before it is acknowledged.
 
-    If `copies` is 0, the primary waits for no standby. With fewer members than `copies`, all commits block.
+    `copies` is that number, and `members` are the eligible nodes. With fewer members than `copies`, all commits block.
     """
 
     members: tuple[int, ...] = ()
@@ -57,7 +57,7 @@ PRIMARY_ONLY_QUORUM = CommitQuorum()
 
 
 class DurabilityRecord(Value, frozen=True, kw_only=True):
-    """A stored guarantee that each acknowledged commit is on `primary`, and on enough standbys (`setting`)."""
+    """A stored guarantee that each acknowledged commit is on `primary` and the standbys that `setting` needs."""
 
     primary: int
     setting: CommitQuorum = PRIMARY_ONLY_QUORUM
@@ -72,7 +72,7 @@ class DataAdoption(Value, frozen=True, kw_only=True):
 
 
 class ReplicationRecord(Value, frozen=True, kw_only=True):
-    """The authoritative replication state of one resource: its data set, generation and durability guarantees."""
+    """The authoritative replication state of a resource: its data set ID, and which nodes have all commits."""
 
     data: str = ""
     """The identifier of the data set; empty if none was created yet."""
@@ -88,7 +88,7 @@ class ReplicationRecord(Value, frozen=True, kw_only=True):
     """The data identities from before adoptions, the newest first. A rebuild may overwrite such data."""
 
     def relies_on(self, node: int) -> bool:
-        """Return True if the node is the primary or a synchronous standby in any current durability guarantee."""
+        """Return True if the node is the primary or a synchronous standby in a setting that may still apply."""
         return any(node == one.primary or node in one.setting.members for one in self.durability)
 
 
@@ -195,7 +195,7 @@ class ReplicaStatus(Value, frozen=True, kw_only=True):
 
     @property
     def has_reliable_position(self) -> bool:
-        """Return True if this replica's position can be used in choosing a primary."""
+        """Return True if the replica is complete, knows its log position, and has not been rolled back."""
         return self.complete and self.is_exact and self.position >= self.highest
 
     def is_intact(self, data: str) -> bool:

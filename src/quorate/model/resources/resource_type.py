@@ -1,8 +1,7 @@
 """The manifest of a resource type: its static metadata, like that of an OCF agent (behaviours 04 §9 and §13).
 
-`check_properties` validates properties against the manifest. `resolve_properties` also adds the defaults, so that a
-type never gets a missing value. Both accept a property's Quorate name (`command_line`) or its name in Windows Server
-Failover Clustering (`CommandLine`), ignoring case.
+This module also validates a resource's properties against the manifest, and fills in defaults. A property can be given
+by its Quorate name (`command_line`) or its Windows Server Failover Clustering name (`CommandLine`), ignoring case.
 """
 
 from __future__ import annotations
@@ -75,7 +74,7 @@ class Timeouts(Value, frozen=True, kw_only=True):
 
 
 class RequiredDependency(Value, frozen=True, kw_only=True):
-    """One dependency that every resource of the type must have: on any of these types, or on any type of this class."""
+    """Requires each resource of a type to depend on a resource of one of `type_names` or of `resource_class`."""
 
     type_names: tuple[str, ...] = ()
     resource_class: ResourceClass | None = None
@@ -84,11 +83,12 @@ class RequiredDependency(Value, frozen=True, kw_only=True):
 class Manifest(Value, frozen=True, kw_only=True):
     """The static metadata of a resource type: its properties, default timeouts and capabilities.
 
-    If `stop_failure_endangers_data` is true and the resource cannot be stopped, the group must not start elsewhere
-    without evidence that it has stopped. `handle_kinds` lists what the type uses on its node: `process`, `address`,
-    `unit`, `file_system`, and `unknown` for changes that only the type's code can undo, such as routes or files in
-    /etc. The kernel alone can remove only processes and addresses within the stop timeout. All other kinds require a
-    watchdog, a disk reservation or fencing (design §4).
+    With `stop_failure_endangers_data`, a failed stop blocks failover until there is evidence that the resource has
+    stopped.
+
+    `handle_kinds` lists the OS objects that the type creates: `process`, `address`, `unit`, `file_system`, or `unknown`
+    for changes that only the type's code can undo, such as routes. Objects that may outlast the node's stop timeout
+    require a watchdog, a disk reservation or fencing for failover (design §4).
     """
 
     name: str
@@ -144,7 +144,7 @@ class Manifest(Value, frozen=True, kw_only=True):
 
     @property
     def required_proof(self) -> ProofLevel:
-        """The weakest evidence that a lost node has stopped with which a resource may start elsewhere (design §4)."""
+        """The evidence that a lost node has stopped which this type needs for failover: `lease` or `watchdog`."""
         harmless = KERNEL_ENFORCED_HANDLE_KINDS | {
             "replicated_disk"
         }  # the old primary can acknowledge no write (decision 0267)
@@ -172,7 +172,7 @@ class Manifest(Value, frozen=True, kw_only=True):
         return characteristic in TypeCharacteristic(self.characteristics)
 
     def with_secrets(self, names: Iterable[str]) -> Manifest:
-        """Return a copy of the manifest with the named properties marked secret, where `may_be_secret` allows that."""
+        """Return a copy of the manifest with the named properties marked secret, if they have `may_be_secret`."""
         chosen = {found.name for name in names if (found := self.find(name)) is not None and found.may_be_secret}
         if not chosen:
             return self

@@ -1,12 +1,10 @@
-"""Classify a systemd unit by what the cluster must do to run it on one node only (decision 0207).
+"""Determine how the cluster can reliably stop a systemd unit, from `systemctl show` output (decision 0207).
 
-A unit's effects can reach beyond its cgroup, so there are three cases:
+There are three cases:
 
-- Killing its cgroup stops the unit.
-- Only its stop commands undo its effects. Its group then requires a watchdog for failover.
-- The unit is refused, because the cluster could not stop it.
-
-The input is the output of `systemctl show` (org.freedesktop.systemd1(5)).
+- All effects of the unit are inside its cgroup, so killing the cgroup stops the unit.
+- Only the unit's stop commands undo its effects. Failover then requires a watchdog.
+- The cluster could not stop the unit, for example one that starts a container. Such a unit is refused.
 """
 
 from __future__ import annotations
@@ -55,9 +53,9 @@ _AT_BOOT: Final = frozenset({"local-fs.target", "remote-fs.target", "multi-user.
 
 
 class UnitAnalysis(LocalValue, kw_only=True):
-    """Whether a systemd unit can be a cluster resource, and how to stop it and its companion units.
+    """Whether a systemd unit can be a cluster resource, and how to stop it and the units tied to it.
 
-    Each message is a phrase that follows the unit's name.
+    The text fields are sentence fragments, to be shown after the unit's name.
     """
 
     refusal: str = ""
@@ -73,7 +71,7 @@ class UnitAnalysis(LocalValue, kw_only=True):
 
 
 def related_units(settings: UnitProperties) -> frozenset[str]:
-    """Return the companion, trigger and mount units of a systemd unit, whose properties `analyze_unit` also needs."""
+    """Return the units that stop with this systemd unit, that trigger it, or that it requires as mounts."""
     mounts = {name for name in _names(settings, *_REQUIRED) if name.endswith(".mount")} - {"-.mount"}
     return frozenset(_companion_units(settings) | _names(settings, "TriggeredBy") | mounts)
 

@@ -1,8 +1,7 @@
 """systemd units that run as resources, and each node's status report about them (decision 0162).
 
-A resource of the type `systemd:nginx` runs `nginx.service`. Such a unit is often enabled at boot, or can be started by
-hand. So every node first takes control of it, and reports that. No group with a unit starts before all nodes that are
-up have done so.
+A resource of the type `systemd:nginx` runs `nginx.service`. Each node blocks starts of that unit from outside the
+cluster, such as at boot. The resource's group starts only after every node that is up has reported this block.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ uncontrolled    the node could not take control of the unit, so systemd or a use
 
 
 class UnitsStatus(Value, frozen=True, kw_only=True):
-    """The report of one node about all units that resources of the cluster use."""
+    """One node's report on whether only the cluster can start each systemd unit that is used as a resource."""
 
     node: int
     incarnation: str

@@ -1,7 +1,6 @@
-"""The records of groups and resources: configuration (spec), desired state (intent), assignment and status.
+"""The records of groups and resources: configuration (spec), desired state (intent), owner and status.
 
-`model.common_properties` describes the settable fields (design §5). `depends_on` is a tuple of clauses that must all be
-met, each a tuple of alternative resource IDs (behaviours 03 §3.2).
+`model.common_properties` describes the settable fields (design §5).
 """
 
 from __future__ import annotations
@@ -117,7 +116,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
 
     @property
     def properties(self) -> Mapping[str, PropertyValue]:
-        """Return the private properties under their current names."""
+        """Return the type-specific properties, with deprecated 1.x names replaced by the current ones."""
         return with_current_names(self.type, self.stored_properties)
 
 
@@ -189,9 +188,9 @@ class GroupSpec(Value, frozen=True, kw_only=True):
 
     @property
     def is_core(self) -> bool:
-        """True for the group that holds the cluster's virtual IP.
+        """True for the core group, which holds the cluster's own virtual IP.
 
-        It starts first, but delays no other (decision 0174).
+        The core group starts first, but other groups do not wait for it (decision 0174).
         """
         return self.id == CORE_GROUP_ID
 
@@ -202,7 +201,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
 
     @property
     def start_rank(self) -> tuple[bool, int, str]:
-        """Return the key by which groups are sorted: the core group first, then higher priorities."""
+        """Return the sort key for the start order: the group with the cluster's IP first, then by priority."""
         return not self.is_core, -self.priority, self.id
 
 
@@ -224,7 +223,7 @@ class GroupMoveRequest(Value, frozen=True, kw_only=True):
 
     @property
     def is_immediate(self) -> bool:
-        """True if the move is executed or refused now, not queued. The current owner must then start no resources."""
+        """True if the move is neither queued nor a cancellation. Such a request blocks the start of the group."""
         return not self.queue and not self.cancels
 
 
@@ -284,7 +283,7 @@ class Reason(Value, frozen=True, kw_only=True):
 
 
 class Assignment(Value, frozen=True, kw_only=True):
-    """The coordinator's decision on which node owns a group, and whether the group may run there.
+    """The cluster's decision on which node owns a group, and whether the group may run there.
 
     `number` increases with every change, and is the fencing token.
     """
@@ -406,18 +405,18 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
 
     @property
     def awaits_check(self) -> bool:
-        """True if the resource has started, but its health check, which has passed before, has not passed since."""
+        """True if the resource is online, but still waits for the first pass of a known-good health check."""
         check = self.flags.check
         return self.state == "online" and self.check_is_proven and not (check is not None and check.has_passed)
 
     @property
     def awaits_node_check(self) -> bool:
-        """True if a clone instance keeps this resource offline until its node passes a node check."""
+        """True if this resource of a cloned group is kept offline until its node passes a node-level check."""
         return self.withdrawn is not None and self.withdrawn.code != "server_not_ready"
 
     @property
     def working_state(self) -> ResourceState:
-        """The state shown to users: a resource that awaits its health check is still starting."""
+        """The state shown to users. An online resource appears as starting while `awaits_check` is true."""
         return "starting" if self.awaits_check else self.state
 
 
@@ -470,7 +469,7 @@ def group_state(states: list[ResourceState]) -> GroupState:
 
 
 def should_be_online(spec: ResourceSpec, intent: GroupIntent) -> bool:
-    """Return True if the resource's desired state, by default that of its group, is online (behaviours 03 §5)."""
+    """Return True if the resource should be online: by its own desired state if set, else by its group's."""
     return intent.own_states.get(spec.id, intent.persistent_state)
 
 

@@ -1,11 +1,9 @@
-"""Mask secrets in strings and in program output (decision 0227).
+"""Mask secrets that programs print by mistake, in strings and in program output (decision 0227).
 
-This protects against programs that print a secret by mistake, not on purpose.
+Only complete secrets are masked. If prefixes were masked too, a client that can get text into a log could guess a
+secret letter by letter. Callers must therefore mask text before they truncate it, or cut it only between lines.
 
-Only complete secrets are masked. If prefixes were, a client that can get text into a log could guess a secret letter by
-letter. So text is masked before it is truncated, or is cut only between lines.
-
-Standard library only: the process helper loads this module.
+This module may import only the standard library, because the process helper loads it.
 """
 
 from __future__ import annotations
@@ -90,10 +88,9 @@ class MaskedStream:
 
 
 def decode_complete_lines(data: bytes, limit: int, *, keep_tail: bool = False) -> str:
-    """Decode program output that was truncated at `limit` bytes, dropping the partial line.
+    """Decode program output. If it was truncated at `limit` bytes, drop the partial line.
 
-    That line could contain part of a secret. With `keep_tail`, `data` is the end of the output, so the first line is
-    dropped.
+    A partial line could contain an unmasked part of a secret. It is the last line, or the first with `keep_tail`.
     """
     if len(data) < limit:
         return data.decode(errors="replace")

@@ -33,8 +33,7 @@ def is_secret_name(name: str) -> bool:
 def secrets_in_text(text: str) -> Iterator[tuple[str, str]]:
     """Yield the name and value of each secret in a text such as `user=a,password=b` or `https://a:b@server`.
 
-    The name of a URL's password is `URL_PASSWORD_LABEL`. Paths, references to variables and values such as `true` are
-    no secrets.
+    A URL's password is named `URL_PASSWORD_LABEL`. Paths, `$VARIABLE` references and values such as `true` are skipped.
     """
     for found in _ASSIGNMENT.finditer(text):
         name, value = found[1].lstrip("-"), found[2].strip("\"'")
@@ -47,10 +46,10 @@ def secrets_in_text(text: str) -> Iterator[tuple[str, str]]:
 
 
 def substrings_to_mask(value: object, *, has_names: bool = False) -> list[str]:
-    """Return the substrings of a secret value that must be masked, because programs print them separately.
+    """Return the parts of a secret value that need masking, because a program might print one part alone.
 
-    These are each line, embedded passwords, and the path of a URL, which authenticates many webhooks. With `has_names`,
-    each entry is NAME=value, and the name is not secret.
+    The parts are each line, embedded passwords, and the path of a URL (often a webhook's token). With `has_names`,
+    `value` holds NAME=value entries, whose names are not secret.
     """
     entries = value if isinstance(value, list | tuple) else () if value is None else (value,)
     parts: list[str] = []

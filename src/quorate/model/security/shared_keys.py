@@ -1,7 +1,7 @@
 """The keys that all nodes share, and the steps of their rotation (decision 0151).
 
-Every node has the keys of both CAs and the heartbeat key. An evicted node still has them, so the cluster rotates them
-after an eviction. Private keys travel only between nodes; the store has only the progress of the rotation.
+These are the keys of the node CA and the user CA, the heartbeat key, and the key that encrypts secrets. An evicted node
+still knows them, so the cluster rotates them after an eviction. The private keys are never stored in etcd.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ MIN_RENEWABLE_DAYS: Final = 120
 
 
 class UserCertificate(Value, frozen=True, kw_only=True):
-    """The record of a user's API certificate. Without it, the certificate is not accepted."""
+    """The record of a user's API certificate. The API rejects a certificate that has no such record."""
 
     name: str
     role: RoleName
@@ -29,5 +29,5 @@ class UserCertificate(Value, frozen=True, kw_only=True):
 
     @property
     def is_renewable(self) -> bool:
-        """Return True if its owner may renew the certificate."""
+        """Return True if the user may renew the certificate. Short-lived certificates are meant to expire."""
         return self.days >= MIN_RENEWABLE_DAYS

@@ -11,7 +11,7 @@ RATE_LIMIT_PERIOD_S: Final = 60.0
 
 
 class LogRateLimiter:
-    """A per-kind rate limiter for log lines. The number of kinds must be bounded."""
+    """Limits the rate of log lines separately for each kind. Kinds are never evicted, so use only a few."""
 
     def __init__(self, max_lines: int = MAX_LINES_PER_PERIOD) -> None:
         self._max_lines = max_lines
@@ -19,9 +19,9 @@ class LogRateLimiter:
         """For each kind: the start of its current period, and its line count since then."""
 
     def admit(self, kind: Hashable, now_s: float) -> dict[str, int] | None:
-        """Count a log line. Return extra fields for it, or None if it must be suppressed.
+        """Count a log line. Return None if it must be suppressed, or else extra fields to log with it.
 
-        The first line of a period gets the field `left_out` if lines were suppressed in the previous one.
+        The only extra field is `left_out`: the number of lines that were suppressed in the previous period.
         """
         since_s, lines = self._counted.get(kind, (now_s, 0))
         left_out = 0

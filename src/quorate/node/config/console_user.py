@@ -1,6 +1,6 @@
-"""Look up the user that runs the web console. It is never root (decision 0180).
+"""Look up the Unix user that runs the web console. That user is never root (decision 0180).
 
-The sentinel imports this module, so it uses only the standard library.
+The node's supervisor process (the sentinel) imports this module, so it may use only the standard library.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Read and write the two files that a node needs to start: its identity and its saved cluster configuration.
 
-`identity.json` never changes after `cluster create` or `node join`. `replica.json` holds the nodes, networks and
-profile as last read from the store, and is needed only until the store responds. If either file is corrupt or belongs
-to another cluster, the node does not start. The file is never removed (design §2).
+`identity.json` never changes after `cluster create` or `node join`. `replica.json` caches the cluster configuration,
+for use until etcd responds. If either file is corrupt or belongs to another cluster, the node refuses to start and
+leaves the file in place (design §2).
 """
 
 from __future__ import annotations

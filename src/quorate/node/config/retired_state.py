@@ -1,8 +1,8 @@
 """Archive the state directory of a machine that has left its cluster (design §3 and §8).
 
-No state is deleted. A mount point cannot be renamed, so its content moves into a new subdirectory instead. The identity
-file moves first: without it the machine is no longer a node, even if the other files stay. The sentinel calls this
-module as its last action, so it uses only the standard library.
+The directory is renamed. If it is a mount point, its content moves into a subdirectory instead. The identity file moves
+first, so the machine is no longer a node even if the move is interrupted. The node's supervisor process (the sentinel)
+imports this module, so it may use only the standard library.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ ARCHIVE_PREFIX: Final = "retired-"
 
 
 def archive_state(file_paths: FilePaths, suffix: str) -> Path:
-    """Rename the state directory and return its new path. Raises OSError.
+    """Archive the state directory by renaming it, and return its new path. Raises OSError.
 
-    The systemd units of the cluster's resources stay blocked, because the cluster may still run them. The keys of
-    replicas are removed here, because their resource hosts may have been killed.
+    Also block the resources' systemd units on this machine, because other nodes may still run them, and delete any
+    replication keys that killed resources left behind.
     """
     if file_paths.owns_machine:
         block_units()

@@ -1,7 +1,6 @@
 """Read and write node.toml, the settings of one machine (design §8).
 
-Cluster-wide settings are in the cluster database instead. All problems of the file are reported together. `cluster
-create` and `node join` write a new file that lists every key.
+Cluster-wide settings are in the cluster database instead. `cluster create` and `node join` generate the file.
 """
 
 from __future__ import annotations

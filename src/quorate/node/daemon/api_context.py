@@ -99,7 +99,7 @@ class ApiContext:
 
     @property
     def events(self) -> EventBus:
-        """The stream of cluster events. It exists before the first request arrives, so only requests may use it."""
+        """The bus of cluster events. Use it only in request handlers: it is created when the API server starts."""
         assert self.event_bus is not None
         return self.event_bus
 
@@ -136,7 +136,7 @@ class ApiContext:
         return caller_for_public_key(key, context.nodes(), users, context.wall_time_s())
 
     def report(self) -> Report | None:
-        """Return the latest report of the sentinel."""
+        """Return the latest lease and heartbeat report from the node's supervisor (the sentinel), if any."""
         return self._context.report
 
     async def check_storage(self, kind: QuorumStorageKind, path: str) -> tuple[Problem, ...]:
@@ -167,7 +167,7 @@ class ApiContext:
         return MachineProbeResults()
 
     async def _sync_times(self, wait_s: float) -> tuple[float, int] | None:
-        """Return etcd's total fsync time and count. Retry for up to `wait_s`, because each request times out fast."""
+        """Return the local etcd member's total fsync time and count, or None if it does not respond in `wait_s`."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(wait_s):
                 while endpoint := self._context.local_member_url():
@@ -179,7 +179,7 @@ class ApiContext:
         return None
 
     def vote_change_blocker(self) -> str:
-        """Return the reason why an etcd membership change is delayed; "" if none is, or if not the coordinator."""
+        """Return why a change of etcd's voters is delayed. Return "" if none is, or if this node is not leader."""
         return self._votes_waiting() if self.leads() else ""
 
     def entropy(self, count_bytes: int) -> bytes:

@@ -1,7 +1,7 @@
 """Start and stop the API's listeners.
 
-The API code is imported in a thread, and only after the lease has been renewed. Otherwise the slow import could make
-the sentinel kill a restarted daemon as hung, or cost a single-node cluster its lease.
+Importing the API code is slow, so the import runs in a thread and first waits for a lease renewal. Otherwise a
+restarted daemon could be killed as hung, or the node of a single-node cluster could lose its lease.
 """
 
 from __future__ import annotations
@@ -144,7 +144,7 @@ class ApiListeners:
         await self._open_console(addresses, "node")
 
     def reload_certificate(self) -> None:
-        """Use this node's new certificate for new connections. etcd reads the certificate again for each connection."""
+        """Use this node's new certificate for new API connections. etcd reloads the certificate by itself."""
         context = self._context
         if context.etcd_client.tls is not None:
             context.etcd_client.tls.load_cert_chain(

@@ -58,7 +58,7 @@ class DecisionLog:
         log.info(event, group=group, group_name=self._group_name(group), operation=self._operation(group))
 
     def resource(self, log_resource: str, level: str, text: str) -> None:
-        """Log a message that a resource has emitted through its resource host."""
+        """Write a log message from a resource to the daemon's log."""
         known = self._view.resources.get(log_resource)
         name, type_name = (known.record.name, known.record.type) if known else ("", "")
         operation = self._operation(known.record.group) if known else ""

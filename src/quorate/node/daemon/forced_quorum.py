@@ -10,9 +10,9 @@ from quorate.wire.sentinel_channel import EndProcess, MemberProgress
 
 
 def abandon_replaced_store(context: NodeContext) -> bool:
-    """If heartbeats show that quorum was forced without this node, stop all resources and etcd.
+    """Stop all resources and etcd, and return True, if heartbeats show that quorum was forced without this node.
 
-    Return True in that case; the daemon must then exit. etcd cannot detect this: a sole voter contacts no other member.
+    The daemon must then exit. etcd cannot detect a forced quorum itself: as a sole voter, it contacts no other member.
     """
     newer = {one.peer.node: one.epoch for one in peers_on_newer_timeline(context.known_epoch, context.heard())}
     if not newer:

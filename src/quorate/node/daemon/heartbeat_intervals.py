@@ -1,8 +1,7 @@
 """Adapt this node's heartbeat intervals to the current configuration (behaviours 02 §4.1).
 
-`core.authority.heartbeat_intervals` computes the intervals, and `node.sentinel.loop` changes them safely. The lease
-duration follows in its own steps (`core.authority.lease_change`). Code that waits for any node uses the slowest
-interval.
+`core.authority.heartbeat_intervals` computes the intervals. The node's supervisor process, which sends the heartbeats,
+applies them (`node.sentinel.loop`). The lease duration is changed separately (`core.authority.lease_change`).
 """
 
 from __future__ import annotations

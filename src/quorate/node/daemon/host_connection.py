@@ -46,7 +46,7 @@ It is called after the state of each of these resources was reported. All other 
 
 
 class ResourceContext(LocalValue):
-    """What a resource host must know beyond a resource's spec: its group, cluster, node and dependencies."""
+    """The data that is sent to a resource's host process with its spec: group, cluster, node, dependencies."""
 
     group: str = ""
     depends_on: Mapping[str, str] = {}

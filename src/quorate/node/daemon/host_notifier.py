@@ -1,8 +1,8 @@
-"""Notify resource hosts of changed and deleted resources, so types can react (behaviours 04 §8.2, decision 0112).
+"""Notify resource hosts (the processes that run resources) of changed and deleted resources.
 
-A host compares each spec that it receives with the previous one (`resource_host.lifecycle.instance`). So after a
-change, each host gets the specs of all its open resources that may be affected. The store no longer has a deleted
-resource's spec, so this module remembers the last known specs.
+After a change, each host gets the specs of its resources that may be affected, and detects the differences itself
+(behaviours 04 §8.2, decision 0112). This module remembers the last known specs, because a deleted resource's spec is
+gone from etcd.
 """
 
 from __future__ import annotations
@@ -117,9 +117,10 @@ class HostNotifier:
                 connection.send(UpdateSpec(self._decisions.spec_for_host(spec)))
 
     def _notify_deletion(self, spec: ResourceSpec) -> None:
-        """Notify the resource type of a deletion, if this node ran the resource's group.
+        """Unload a deleted resource from its host process.
 
-        With `delete_requires_all_nodes`, every node notifies it.
+        The resource type is told of the deletion only on the group's owner, or everywhere with
+        `delete_requires_all_nodes`.
         """
         is_notified = spec.delete_requires_all_nodes or spec.group in self._decisions.runs
         connections = [connection for connection in self._connections() if spec.id in connection.open_resources]

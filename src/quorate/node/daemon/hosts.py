@@ -1,14 +1,10 @@
-"""Manage the connections to all resource hosts of one node.
+"""Manage the daemon's connections to the resource hosts: the processes that run this node's resources.
 
-There is one shared host, and a dedicated host for each resource with `separate_monitor`.
+There is one shared host, and a dedicated host for each resource with `separate_monitor`. The node's supervisor process
+(the sentinel) starts the hosts. Before it restarts a host, it terminates everything that the old host had started.
 
-The sentinel keeps the hosts running. Before it restarts one, it terminates everything that the previous host had
-started. The daemon requests a dedicated host when the resource's group runs on this node or moves to it. A new daemon
-finds the previously requested hosts in the sentinel's process list.
-
-Hosts report states by resource, and only the store says to which group a resource belongs. So the daemon connects to
-hosts only after it has read the store. Otherwise a restarted daemon could report a running group as stopped, and
-another node could start it too.
+The daemon connects to the hosts only after it has read etcd, which says to which group each resource belongs. Otherwise
+a restarted daemon could report a running group as stopped, and another node could start the group too.
 """
 
 from __future__ import annotations
@@ -111,7 +107,7 @@ class HostConnections:
             task.cancel()
 
     def connection(self, name: str) -> HostConnection:
-        """Get or create the connection to a resource host, and have the sentinel start that process if needed."""
+        """Get or create the connection to a resource host process, and request that process's start if needed."""
         connection = self._connections.get(name)
         if connection is None:
             connection = HostConnection(
@@ -139,7 +135,7 @@ class HostConnections:
         return self._group.create_task(work, name=name, context=Context())  # not in the calling task's pool
 
     def on_processes(self, children: dict[str, int]) -> None:
-        """Update from the sentinel's process list, and connect to resource hosts started for a previous daemon."""
+        """Update the list of this node's processes, and connect to resource hosts that survived a daemon restart."""
         names = {child.removeprefix(HOST_PROCESS_PREFIX) for child in children if child.startswith(HOST_PROCESS_PREFIX)}
         self._children = frozenset(name for name in names if name.startswith(DEDICATED_HOST_PREFIX))
         if self._group is not None:
@@ -169,10 +165,10 @@ class HostConnections:
                     connection.send(command)
 
     def _host_for(self, spec: ResourceSpec) -> HostConnection:
-        """Return the connection to the resource host in which a resource must start.
+        """Return the connection to the host process in which a resource must start.
 
-        A replica stays in its current host until that exits: its standby runs there although the resource is offline,
-        and a second instance would work on the same data.
+        A replicated resource stays in the process that has already loaded it. Its standby may be running there, and a
+        second instance would use the same data.
         """
         specified = self.connection(resource_host_name(spec))
         if not spec.is_replicated:
@@ -318,7 +314,7 @@ class HostConnections:
     # ---------------------------------------------------------------- reports from hosts
 
     def _connections_with(self, resource: str) -> list[HostConnection]:
-        """Return the connections to the resource hosts that run a resource. Its spec may already name another."""
+        """Return the connections to the host processes that run a resource, or else to the one that should."""
         connections = [connection for connection in self._connections.values() if resource in connection.running]
         if connections:
             return connections
@@ -413,11 +409,11 @@ class HostConnections:
         self._decisions.on_contact_lost(self._resources_of(host))
 
     def _on_inventory(self, host: str, current: frozenset[str]) -> None:
-        """Process a resource host's full list of resources. Those that are not in it have stopped.
+        """Process a host process's full list of running resources. Unlisted resources count as stopped.
 
-        That is certain, because the sentinel restarts a host only after everything that its predecessor started is
-        gone. But after an upgrade, a resource can still run in a host of the old release, so the other lists wait until
-        all those hosts have reported.
+        That is safe, because a host is restarted only after everything that it had started is gone. After an upgrade, a
+        resource may still run in a host of the old release, so the list is held back until all such hosts have
+        reported.
         """
         if not host.startswith(PREVIOUS_RELEASE_HOST_PREFIX) and self._awaits_previous_release_hosts():
             self._waiting_inventories[host] = current

@@ -1,9 +1,7 @@
-"""Wait after startup until the node's network links are up, before it forms a cluster (decision 0067).
+"""At startup, wait until the node's network links are up before the node forms a cluster (decision 0067).
 
-Switches and bonds may bring a link up many seconds after boot. A node that receives no heartbeats because its links are
-down must not conclude that it is alone. The wait lasts at most `link_wait_s`. It does not delay joining an active
-cluster, which needs working heartbeats anyway. After the wait, `core.authority.cluster_formation` listens for peers for
-the suspicion timeout.
+Switches and bonds may bring a link up many seconds after boot. Until then the node receives no heartbeats, and must not
+conclude that it is alone. The wait lasts at most `link_wait_s`, and does not delay joining an active cluster.
 """
 
 from __future__ import annotations
@@ -96,7 +94,7 @@ def unusable_networks(addresses: Mapping[str, str], usable_addresses: frozenset[
 def lost_addresses(
     addresses: Mapping[str, str], quiet: Iterable[str], usable_addresses: frozenset[str] | None
 ) -> tuple[str, ...]:
-    """Return this node's heartbeat addresses if none of them is on a link that is up, else an empty tuple.
+    """Return this node's heartbeat addresses if all their links are down, or () if any link may be up.
 
     `quiet` names the networks that carry no heartbeats.
     """

@@ -1,7 +1,6 @@
 """The daemon process: create its components, and start and stop them in order.
 
-Start order: sentinel connection, decisions, etcd member, watcher, API, background tasks. Stop order: API, hosts, tasks,
-open requests, etcd connection, sentinel connection.
+The connection to the node's supervisor process (the sentinel) is opened first and closed last.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Describe nodes and resources to OCF agents in the XML format of Pacemaker's `crm_mon`.
 
-Agents search this text line by line, so each element is one line, with its attributes in Pacemaker's order.
+Agents grep this XML, so each element is on one line, with its attributes in Pacemaker's order.
 """
 
 from __future__ import annotations

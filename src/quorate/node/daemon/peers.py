@@ -1,4 +1,4 @@
-"""Send the other nodes' addresses to the sentinel, and the members' endpoints to the etcd client."""
+"""Keep peer addresses up to date in the heartbeat sender (the sentinel process) and in the etcd client."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class PeerEndpoints:
     """Keeps the sentinel's peer addresses and the etcd client's endpoints up to date."""
 
     def __init__(self, context: NodeContext, trusts_own_member: Callable[[], bool]) -> None:
-        """`trusts_own_member` returns False until the local etcd member's data has been verified."""
+        """Create the updater. `trusts_own_member` returns False until the local etcd data has been verified."""
         self._context = context
         self._trusts_own_member = trusts_own_member
         self._last_sent: channel.Peers | None = None

@@ -1,4 +1,4 @@
-"""Collect the problems that only this node can report: of its etcd member, snapshots, lease and certificate."""
+"""Collect the problems that only this node can detect, such as a failed etcd member or an expired lease."""
 
 from __future__ import annotations
 
@@ -117,16 +117,16 @@ class LocalProblemCollector(LocalValue):
         return stale_member_data_error(context.local_spec().name, what)
 
     def _failed_tasks(self) -> Problem | None:
-        """Return a problem for failed background tasks that etcd does not show: the reporting task can fail too."""
+        """Return a warning if background tasks have failed and this node's status in etcd does not say so yet."""
         failed, known = self.context.supervisor.failures(), self.context.view.store_member_status(self.context.node)
         if not failed or (known is not None and known.failed_tasks):
             return None
         return failed_tasks_warning(self.context.local_spec().name, failed)
 
     def _older_release(self) -> Problem | None:
-        """Return a problem if this node runs a release that is too old for the cluster.
+        """Return an error if this node runs a release that is too old for the cluster.
 
-        Such a node does not request admission, so the other nodes do not know its release.
+        Only this node can report the error: it does not try to join, so the other nodes never learn its release.
         """
         view, name = self.context.view, self.context.local_spec().name
         if functional_level(view) <= LOCAL_SOFTWARE_INFO.release:

@@ -1,8 +1,7 @@
-"""Serve the requests for locks, keys and status that resources' programs send through their resource host.
+"""Serve the requests for locks, keys and status that the programs of this node's resources send.
 
-A program must not notice a daemon restart. So if the daemon lacks the necessary state, it returns None, and the
-resource host retries. The same happens if the request names an outdated group assignment: the host then learns the
-current one, or terminates the resource.
+The process that hosts a resource forwards these requests, and retries them if the handler returns None. The handler
+does so while its state is incomplete, as after a daemon restart, or if the request is for an outdated group assignment.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Give `control` access to the installed resource types, because `control` must not import their code."""
+"""Give the `control` package access to the installed resource types, whose code it must not import."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ OCF_AGENT_DIRECTORY: Final = Path("/usr/lib/ocf/resource.d")
 
 
 class InstalledTypes:
-    """Looks up the manifests of the resource types installed on this node.
+    """Looks up and caches the manifests of the resource types installed on this node.
 
-    Reading some types, such as OCF agents, runs a subprocess that can take seconds and must not block the event loop.
-    So `find` returns the cached result, and `why_unusable` reloads such a type only when called in a thread.
+    Loading some types, such as OCF agents, runs a slow subprocess, so those types are loaded only in worker threads. In
+    the event loop, a cache miss for such a type raises TypeNotLoaded.
     """
 
     def __init__(self) -> None:
@@ -59,7 +59,7 @@ class InstalledTypes:
     def read_code(self, type_name: str, code: str) -> Manifest | str:
         """Return the manifest that a resource type's source code defines, or an error message.
 
-        In the event loop, only the cached result is available. In a thread, the code is read again.
+        A worker thread loads the code. A call in the event loop returns the cached result, or raises TypeNotLoaded.
         """
         key = type_name, code_digest(code.encode())
         if not is_in_event_loop():
@@ -95,7 +95,7 @@ class InstalledTypes:
         return kind.validate(name, values) if issubclass(kind, OcfAgent) else None
 
     def names(self) -> tuple[str, ...]:
-        """Return the names of all types, with only placeholder patterns for systemd units and OCF agents."""
+        """Return the names of all types. systemd units and OCF agents appear as patterns, such as `systemd:UNIT`."""
         return (
             *BUILT_IN_TYPES,
             *custom_type_names(),

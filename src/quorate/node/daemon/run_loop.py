@@ -87,10 +87,10 @@ class RunLoop:
             task.cancel()
 
     def exit(self, *, stop_node: bool, archive_state: str = "", restart: bool = False) -> None:
-        """Exit the daemon. With `stop_node`, the sentinel exits too, because the node has left the cluster.
+        """Make the daemon exit, and tell the sentinel (the node's supervisor process) what to do next.
 
-        With `archive_state`, the sentinel archives the state directory with this suffix, because the machine is no
-        longer a node. With `restart`, the sentinel asks the program that started the node to start it again.
+        `stop_node`: the sentinel exits too. `archive_state`: if not empty, the sentinel archives the state directory
+        with this suffix. `restart`: the sentinel's exit status requests a restart of the node.
         """
         self._context.send_to_sentinel(channel.ServiceEnds(stop_node, archive_state, restart))
         self.ended.set()
@@ -98,7 +98,7 @@ class RunLoop:
     async def step_regularly(self) -> None:
         """Run the state machine once per heartbeat interval, or less often while idle. Never returns.
 
-        Also send keepalives to the sentinel, which otherwise kills the daemon as hung.
+        Also send keepalives to the sentinel (the node's supervisor process), which kills a silent daemon as hung.
         """
         while True:
             if self._context.cache_updated_at:
@@ -113,7 +113,7 @@ class RunLoop:
                 await asyncio.sleep(self._context.timings.progress_interval_s)
 
     def _report_progress(self, now: float) -> None:
-        """Send a keepalive to the sentinel, at most once per heartbeat interval. More would only wake it."""
+        """Send a keepalive to the sentinel (the node's supervisor), at most once per heartbeat interval."""
         report, interval_s = self._context.report, self._context.timings.heartbeat_s
         if report is None or now - min(self._progress_at, report.now) >= interval_s:
             self._progress_at = now
@@ -127,9 +127,9 @@ class RunLoop:
             self._set_timer()
 
     def step_soon(self) -> None:
-        """Schedule a run of the state machine in a new task, so that an error in it terminates the daemon.
+        """Schedule `step` in a new task, so that an error in the state machine terminates the daemon.
 
-        Supervised tasks use this instead of `step`, because their supervisor would swallow the error.
+        Tasks started by `supervise` must not call `step` directly: the error would only restart the calling task.
         """
 
         async def step() -> None:
@@ -191,7 +191,7 @@ class RunLoop:
         self.ended.set()
 
     def on_command_not_sent(self, spec: ResourceSpec, why: str) -> None:
-        """Record that a delayed start command was dropped. `why` is the error if the resource failed, else ""."""
+        """Record that a resource's start command was dropped. `why` is the error, or "" if it was just obsolete."""
         self._decisions.on_command_not_sent(spec, why)
         self.step()
 

@@ -1,9 +1,8 @@
 """Shut this node down when it is evicted from the cluster (behaviours 02 §5.3).
 
-An evicted node that is up first leaves as in a clean stop. Its etcd member keeps running until the vote is removed,
-because with two voters every membership change needs both. Once the coordinator has removed the node's records
-(`node.tasks.evictions`), all its processes exit and the sentinel archives its state directory. A machine that was down
-during the eviction does the same at its next start.
+The node leaves as in a clean stop, but its etcd member keeps running until the member's vote is removed: with two
+voters, a membership change needs both. Once the cluster no longer lists the node, the node's processes exit and its
+state directory is archived. A node that was down during its eviction archives the directory at its next start.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""Connect the daemon to its sentinel, and dispatch the sentinel's messages.
+"""Connect the daemon to the sentinel (the node's supervisor process), and dispatch the sentinel's messages.
 
-If the connection breaks, the daemon exits: the sentinel then starts another, and two daemons must never act for one
-node.
+If the connection breaks, the daemon exits, so that it never runs alongside a replacement that the sentinel starts.
 """
 
 from __future__ import annotations
@@ -77,10 +76,7 @@ class SentinelDispatcher(LocalValue):
     """Notifies API clients that states have changed without a store change."""
 
     async def receive(self, connection: SentinelConnection) -> None:
-        """Dispatch the sentinel's messages until the connection breaks.
-
-        Then make the daemon exit, because the sentinel starts another one.
-        """
+        """Dispatch messages from the sentinel (the node's supervisor). Exit the daemon if the connection breaks."""
         async for message, is_newest in connection.messages():
             match message:
                 case Report():

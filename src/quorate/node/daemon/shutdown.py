@@ -1,7 +1,6 @@
 """Stop a node cleanly: move groups away, take the rest offline, then leave the cluster (behaviours 02 §7.4).
 
-The store records that the node is stopping, so the coordinator moves its groups away. Each step checks the current
-state, so an interrupted stop can resume.
+The node marks itself as stopping in etcd, and the cluster then moves its groups. An interrupted stop can resume.
 """
 
 from __future__ import annotations
@@ -108,11 +107,10 @@ class GracefulShutdown:
             )
 
     async def _wait_for_others(self, timeout_s: float) -> None:
-        """If the whole cluster stops, keep this node's etcd member running until all other nodes have left.
+        """If the whole cluster is stopping, keep this node's etcd member running until all other nodes have left.
 
-        Otherwise the last nodes would have no majority, and could record neither that their groups have stopped nor
-        that they have left. A node whose heartbeats arrive gets as much time to stop its groups as this one. If all
-        other nodes are unreachable, wait only `STORE_WRITE_TIMEOUT_S`, because they may have failed.
+        Otherwise the last nodes would lose quorum and could not record their clean stop. Give up after `timeout_s` plus
+        `STORE_WRITE_TIMEOUT_S`, or when no heartbeat has arrived for `STORE_WRITE_TIMEOUT_S`.
         """
         view, now_s = self._context.view, asyncio.get_running_loop().time
         heard_at_s = now_s()

@@ -1,8 +1,7 @@
 """Collect troubleshooting data: diagnostics of this machine, and its logs.
 
-Administrators send this data to others. Secrets are masked when a line is written. To cover lines from other sources,
-the cluster's current secrets are masked again before the data leaves the node. Operators may read a resource's log, so
-it is masked only with that resource's secrets.
+Administrators share this data, so the cluster's current secrets are masked before the data leaves the node. In a
+resource's log, which operators may read too, only that resource's own secrets are masked.
 """
 
 from __future__ import annotations
@@ -158,7 +157,7 @@ class _Reader(LocalValue):
         return LogChunk(start=start, text=gzip.compress(clean.encode()))
 
     def _secrets(self) -> SecretMask:
-        """Return the mask for all secret values of the cluster that this node can read. For administrators only."""
+        """Return a mask that hides every cluster secret that this node can decrypt. Only for administrators' output."""
         return self._mask_of(self._holders)
 
     def _mask_of(self, holders: Iterable[SecretHolder]) -> SecretMask:

@@ -1,7 +1,7 @@
 """Upgrade this node in place to the installed release, while all groups keep running (decision 0194).
 
-The new release must first pass two dry runs: it imports its code and reads the node's files, and then it resumes from a
-copy of the sentinel's state. Only then does the sentinel re-execute itself with the new release.
+The sentinel (the node's supervisor process) re-executes itself with the new release. Two dry runs come first: the new
+release must load its code and the node's files, and must resume from a copy of the sentinel's state.
 """
 
 from __future__ import annotations
@@ -40,10 +40,10 @@ class UpgradeRefused(Exception):
 
 
 def installed_python(running: Path) -> str:
-    """Return the installed release's Python interpreter. `running` is the running release's directory.
+    """Return the path of the Python interpreter to upgrade to. `running` is the running release's directory.
 
-    A node that was not installed from the package re-executes its own release. Raises UpgradeRefused if non-root users
-    can modify the installed release: an operator could then make root execute their program.
+    Without a package installation, return the current interpreter. Raises UpgradeRefused if non-root users can modify
+    the installed interpreter, because root will execute it.
     """
     installed = running.parent / "current" / "bin" / Path(sys.executable).name
     if not installed.exists():
@@ -66,7 +66,7 @@ class UpgradeTask:
         self._response: asyncio.Future[StateCopied] | None = None
 
     def on_reexec(self, request: str) -> None:
-        """Record that the sentinel has re-executed itself for the upgrade with the ID `request`."""
+        """Record that the node's supervisor (the sentinel) has re-executed itself for the upgrade ID `request`."""
         self._replaced_for = request
         if software_of(self._context.view, self._context.node).upgrade == request:  # only the daemon has restarted
             self._report_replacement()
@@ -159,7 +159,7 @@ class UpgradeTask:
 
 
 def _trial() -> tuple[str, str]:
-    """Return the module and option that dry-run the sentinel's resume. Slow: it imports the sentinel's code."""
+    """Return the module name and option for a dry run of the sentinel. Slow, because it imports that module."""
     from quorate.node.sentinel.next_program import DRY_RUN_OPTION, SENTINEL_MODULE
 
     return SENTINEL_MODULE, DRY_RUN_OPTION

@@ -102,8 +102,7 @@ class Watcher:
     async def initialize_store(self) -> None:
         """Write the initial configuration from `quorate cluster create` to an empty etcd. Raises StoreError.
 
-        If this cluster has had data before, the empty etcd was wiped or belongs to another cluster. Then only log a
-        warning.
+        If this node has seen the cluster's data before, only log a warning: etcd was wiped or is another cluster's.
         """
         file_paths, saved = self._context.file_paths, self._context.saved_cluster
         if file_paths.cluster_formed.exists():

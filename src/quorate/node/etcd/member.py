@@ -1,8 +1,8 @@
 """Start this node's etcd member and promote it to a voter (design §3).
 
-A joining node can run groups before it has a member. In the background, the member is added as a learner and its vote
-is recorded as pending, so that quorum decisions must hold both with and without that vote (rule 4, design §4). Once
-caught up, the learner is promoted and recorded as a voter. Each step is idempotent and retried until it succeeds.
+The member joins etcd as a learner, and is promoted once it has caught up. Meanwhile its vote is recorded as pending:
+quorum decisions must then hold both with and without that vote (rule 4, design §4). Each step is idempotent and retried
+until it succeeds. The node can run groups before it has an etcd member.
 """
 
 from __future__ import annotations
@@ -105,10 +105,10 @@ def learner_marker_path(data_dir: Path) -> Path:
 
 
 def archive_directory(data_dir: Path, never_voted: Path) -> str:
-    """Archive a removed member's data directory, and return a log message that says what was done.
+    """Archive a removed etcd member's data directory, and return a message for the log.
 
-    The last `MAX_ARCHIVED_DATA_DIRS` directories of voters are kept. A member that never voted has no unique data, so
-    its directory is deleted, together with the `never_voted` marker.
+    Only the newest `MAX_ARCHIVED_DATA_DIRS` archives are kept. If the marker file `never_voted` exists, the member has
+    no unique data, so the directory and the marker are deleted instead.
     """
     if never_voted.exists():
         shutil.rmtree(data_dir)
@@ -160,7 +160,7 @@ class LocalMember:
         return self._file_paths.store / member_name(self._identity.node)
 
     async def start(self) -> None:
-        """Start the etcd member once the sentinel has listed the running processes, unless its data is unsafe."""
+        """Wait until the node's running processes are known, then start the etcd member if its data is safe to use."""
         while not self._context.processes:
             await self._context.stepped()
         if self._is_abandoned:
@@ -169,7 +169,7 @@ class LocalMember:
             self.start_existing(self._context.local_spec(), self._context.nodes())
 
     def start_existing(self, own: NodeSpec, nodes: tuple[NodeSpec, ...]) -> bool:
-        """Start the member if it has data or is the first of a new cluster. Return True if the member was started."""
+        """Start the etcd member if it has data or founds a new cluster. Return True if it was started."""
         first = bool(own.votes) and not any(spec.votes for spec in nodes if spec.node != own.node)
         if not self.data_dir.exists():
             if not first:
@@ -341,7 +341,7 @@ class LocalMember:
         return learner_marker_path(self.data_dir)
 
     def _initial_cluster(self, own: NodeSpec, members: tuple[Member, ...]) -> tuple[tuple[str, str], ...]:
-        """Return etcd's `--initial-cluster` as (name, peer address) pairs. Only the local member may be unnamed."""
+        """Return etcd's `--initial-cluster` as (name, peer address) pairs. An unnamed member is taken to be local."""
         return tuple(
             (m.name or member_name(own.node), m.peerURLs[0].removeprefix("https://"))
             for m in sorted(members, key=lambda member: member.id)

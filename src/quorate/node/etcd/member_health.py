@@ -1,11 +1,10 @@
 """Monitor this node's etcd member, and report to the cluster if it fails (decision 0077).
 
-etcd survives the failure of one member, so this node writes its status record through the other members. The write
-happens only on a change, and is a compare-and-swap on this node's membership record and the previous status (rule 14).
+A failure is written through the other etcd members. The write is a compare-and-swap on this node's membership record
+and its previous status (rule 14).
 
-etcd does not detect silent corruption on its disk. So a member that started while this daemon runs is not trusted until
-its data has been compared with the other members'. Until then, this node prefers the other members for reads, if
-another node is reachable.
+etcd does not detect silent disk corruption. So after the local member starts, this node prefers the other members for
+reads until a comparison shows that the local data matches theirs.
 """
 
 from __future__ import annotations
@@ -66,7 +65,7 @@ class MemberHealthTask:
         *,
         full_disks: Callable[[], tuple[NearlyFullDisk, ...]] = tuple,
     ) -> None:
-        """`lost_changes` returns a problem if etcd has lost changes that this node has already read."""
+        """`lost_changes` returns a problem if etcd was rolled back and lacks changes that this node has read."""
         self._context = context
         self._view = context.view
         self._store = context.store
@@ -156,7 +155,7 @@ class MemberHealthTask:
             self._age.mark_corrupt(damage)
 
     async def _check_learner(self, endpoint: str) -> None:
-        """Record whether the learner responds. Otherwise the status would show its vote as pending forever."""
+        """Record whether this node's etcd learner responds, so that a dead one is not shown as pending forever."""
         try:
             await self._etcd_client.status(endpoint)
         except EtcdError as problem:
@@ -167,7 +166,7 @@ class MemberHealthTask:
     def _is_quiet(self) -> bool:
         """Return True if the status request to the etcd member can be skipped because nothing has changed.
 
-        Two responses at the same revision are needed, because heartbeats carry the log position one response late.
+        Two responses at the same revision are required: a log position is only published after the next response.
         """
         context, revision = self._context, self._view.position.revision
         return (
@@ -192,9 +191,9 @@ class MemberHealthTask:
             self._trust(False)
 
     def problem(self) -> Problem | None:
-        """Return a problem if the etcd members' data differs and no status record reports that yet, else None.
+        """Return a problem if the etcd members' data differs, unless this node's status already reports that.
 
-        A node whose member has different data may never be admitted, and then cannot write its status record.
+        This fallback is needed because a node with diverged data may be unable to join and write its status.
         """
         known, name = self._view.store_member_status(self._node), self._context.local_spec().name
         if not self._disagrees or (known is not None and known.data_difference):
@@ -274,7 +273,7 @@ class MemberHealthTask:
         await self._store.commit(guards, [Put(key, encode(status))])
 
     def _election_ms(self, reported_ms: int) -> int:
-        """Return the election timeout to report. In a rolling restart, the next etcd member waits for it."""
+        """Return the etcd election timeout for this node's status, or 0 if it is as configured and not changing."""
         if not self._responses:
             return reported_ms
         found_ms = read_election_timeout_ms(self._pid)

@@ -1,7 +1,7 @@
-"""Automatically rebuild this node's etcd member if it is corrupt or has an outdated disk (decisions 0130, 0281).
+"""Automatically rebuild this node's etcd member if its data is corrupt or was rolled back (decisions 0130, 0281).
 
-Such a member has no unique data. So if all other voters are up and have the same data, no operator needs to review it
-first. In every other case, an operator must run `quorate node rebuild-member`.
+The rebuild is automatic only if all other voters are up and agree on the data, so that nothing can be lost. Otherwise
+an operator must run `quorate node rebuild-member`.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class MemberRebuildTask:
         return self._age.problem() or self._age.damage
 
     async def _resync_from(self, other: NodeSpec) -> bool:
-        """Restart the etcd member empty. With two voters neither can be removed, but the peer has every change."""
+        """Restart the local etcd member empty, to resync from the only other voter. Return False if that is unsafe."""
         context = self._context
         urls = {context.local_spec().peer_url, other.peer_url}
 

@@ -24,10 +24,7 @@ CHECK_INTERVAL_S: Final = 1.0
 
 
 class MemberTimingsTask:
-    """Performs this node's part of the rolling restart of etcd after the timing profile has changed.
-
-    On the coordinator, it also records that all members have restarted.
-    """
+    """Restarts the local etcd member, in turn with the other nodes, after the cluster's timeouts have changed."""
 
     def __init__(self, context: NodeContext, member: LocalMember) -> None:
         self._context, self._view, self._member = context, context.view, member

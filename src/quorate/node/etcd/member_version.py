@@ -1,7 +1,7 @@
-"""Report etcd's versions, and restart this node's member with the installed one after an upgrade (decision 0246).
+"""Report this node's etcd version, and restart its etcd member after a package upgrade (decision 0246).
 
-The node also saves the versions of all members in a file. A starting node checks its etcd against this file before etcd
-touches the data.
+The versions of all members are also saved in a file. At startup, that file is used to reject an unsafe etcd upgrade or
+downgrade before etcd touches the data.
 """
 
 from __future__ import annotations
@@ -141,7 +141,7 @@ class MemberVersionTask:
             self._set_report(replace(report, restarts=False))
 
     async def _do_others_respond(self) -> bool:
-        """Query the other etcd members directly, because their status records show a failure only after 8 s."""
+        """Return True if all other etcd members respond and have a leader. Their status records can lag by 8 s."""
         try:
             urls = self._context.other_member_urls().values()
             return all([(await self._context.etcd_client.status(url)).leader for url in urls])

@@ -1,7 +1,6 @@
-"""Detect another program that occupies a port of this node's etcd member and keeps it from starting.
+"""Detect another program that occupies a port of this node's etcd member and keeps the member from starting.
 
-The ports are checked while the member should run but does not. The listener may be the member itself if it has just
-started, so a result counts only if two consecutive checks agree.
+A conflict counts only if two consecutive checks find it, because the listener may be the member, just started.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Check that this machine has etcd, in a release that cannot lose or corrupt a cluster's data.
+"""Check that this machine has etcd, in a release without known data-loss or corruption bugs.
 
-The check runs before a machine becomes a node or witness host, and before either starts. A restarted daemon skips it,
-because the node's lease is running out meanwhile (decision 0024).
+The check runs when a node or witness host is set up, and when it starts. A restart of the daemon alone skips the check,
+because the daemon must renew the node's lease quickly (decision 0024).
 """
 
 from __future__ import annotations
@@ -98,16 +98,13 @@ def read_binary_version(binary: Path) -> str:
 
 
 def check_version(shown: str, *, untested: bool = False) -> str:
-    """Return why this etcd release must not be used, or "" if it is accepted.
-
-    `untested` or `ALLOW_UNTESTED_ENV_VAR` waives the last of these reasons:
+    """Return why the etcd version `shown` must not be used, or "" if it is accepted. The rejected versions are:
 
     - before 3.4.20: a leader dropped ReadIndex requests early in its term, which blocked reads;
-    - 3.4.20, 3.5.3 and 3.5.4: a single-member cluster could acknowledge a write and lose it in a crash (etcd issue
-      14370). The quorum model "disk only" has such a cluster;
+    - 3.4.20, 3.5.3, 3.5.4: a single-member cluster could lose an acknowledged write in a crash (etcd issue 14370);
     - 3.5.0 to 3.5.2: a crash under load could leave members with different data (etcd issue 13766);
     - 3.5.5: so could a crash during defragmentation (etcd issue 14685);
-    - every release after 3.6: its flags and API are untested.
+    - 3.7 and later: untested, and accepted only if `untested` or `ALLOW_UNTESTED_ENV_VAR` is set.
     """
     version = parse_etcd_version(shown)
     if version < (3, 4, 20):

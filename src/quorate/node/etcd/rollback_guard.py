@@ -1,8 +1,8 @@
 """Keep an etcd member whose disk was rolled back (restored from an old image) from voting.
 
-`core.quorum.member_rollback` decides whether a member may run. This module reads the member's last Raft log position
-from disk and passes it to the sentinel, which sends it in heartbeats. It also saves the positions from other nodes'
-heartbeats. After all nodes lose power, only the saved positions can reveal an outdated disk.
+Each node announces its member's Raft log position in heartbeats. This module saves the positions of all members on
+disk, so that a rollback is detected even after all nodes lose power. `core.quorum.member_rollback` compares the
+positions and decides whether the member may run.
 """
 
 from __future__ import annotations
@@ -181,9 +181,9 @@ class RollbackGuard:
         return len(self._other_voters()) + 1 + self._context.quorum_spec.votes
 
     def _has_to_compare(self, heard: Collection[Heard]) -> bool:
-        """Return True if the stopped etcd member's data must be compared with the running etcd cluster.
+        """Return True if the stopped etcd member's data must be compared with the cluster's before it starts.
 
-        A member that was already compared restarts immediately, unless the others have a majority without it.
+        That is so if the other members have a majority. A first comparison is also tried if they only seem to have one.
         """
         return has_majority_without_member(heard, self._total_votes()) or (
             not self._compared and seems_quorate_while_stopped(heard, self._total_votes())
@@ -202,10 +202,9 @@ class RollbackGuard:
             await self._block_member(LogAheadOfCluster(()) if ahead else LogRollback(()))
 
     def record_progress(self, member: int, last_entry: int, *, led: bool) -> None:
-        """Record the running etcd member's Raft log position, and whether it has a leader.
+        """Record the running etcd member's Raft log position. `led` is True if the member has a leader.
 
-        Each position is passed to the sentinel one call later, when the entry is certainly on disk: etcd counts an
-        entry shortly before writing it.
+        The position is published only at the next call, because etcd reports an entry shortly before it is on disk.
         """
         before, self._last_progress = self._last_progress, RaftLogPosition(f"{member:x}", last_entry)
         self._had_leader, self.damage = led, ""
@@ -302,7 +301,7 @@ class RollbackGuard:
             self._context.send_to_sentinel(EndProcess("etcd"))
 
     async def _has_leader(self) -> bool:
-        """Query etcd directly: since its last response, the member may have elected a leader that needs it."""
+        """Ask the local etcd member whether it has a leader now. If it does not respond, use its last response."""
         try:
             return bool((await self._context.etcd_client.status(self._context.local_member_url())).leader)
         except EtcdError:
@@ -314,7 +313,7 @@ class RollbackGuard:
         self._context.send_to_sentinel(EndProcess("etcd"))
 
     async def _block_member(self, found: LogRollback | LogAheadOfCluster | DataMismatch) -> None:
-        """Block the etcd member and persist the reason. A rollback is not persisted: each start detects it."""
+        """Block the etcd member from starting. Persist the reason, except a rollback, which each start re-detects."""
         self.blocked_by, removals = found, self._removals
         self._context.send_to_sentinel(MemberProgress(self.local_log, in_use=False, led=False))
         log.warning("database member", detail=f"the etcd member does not run: {self.problem()}")

@@ -1,10 +1,9 @@
 """Prepare the member list and certificate for an empty etcd member that temporarily replaces a lost one.
 
-`core.quorum.light_witness` and `node.setup.force_quorum` decide when a temporary member may run.
+`core.quorum.light_witness` and `node.setup.force_quorum` decide when such a temporary member may run.
 
-At startup, a temporary member fetches the member list from the survivor, and exits if that differs from the list it was
-given. A survivor that has just started is replaying its log, and its list grows meanwhile. So this module waits until
-the list is stable.
+A new etcd member exits if its configured member list differs from the surviving member's. The survivor's list still
+changes while it replays its log after a start, so this module waits until that list is stable.
 """
 
 from __future__ import annotations
@@ -69,7 +68,7 @@ async def fetch_members(
 def peer_list(members: Iterable[Member]) -> PeerList:
     """Return etcd's `--initial-cluster` list for a new member, as (name, peer address) pairs.
 
-    Only the quorum resource's member may lack a name, if it has never run.
+    A member without a name has never run, and is taken to be the quorum resource's.
     """
     return tuple((m.name or QUORUM_MEMBER_NAME, m.peerURLs[0].removeprefix("https://")) for m in members)
 
@@ -77,11 +76,10 @@ def peer_list(members: Iterable[Member]) -> PeerList:
 def temporary_member_certificate(
     file_paths: FilePaths, own: NodeSpec, replaced_nodes: Iterable[NodeSpec], directory: Path
 ) -> MemberTls:
-    """Issue a certificate for this node's member and all members that it temporarily replaces.
+    """Issue one TLS certificate for this node's etcd member and for the temporary members that replace lost ones.
 
-    It is signed by the node CA, whose key every voter has. It covers every replaced address, because a member rejects a
-    certificate that lacks the sender's address. Between two members on one machine, the kernel uses the destination
-    address as the source address too.
+    The certificate covers the addresses of all these members: etcd checks a peer's source address against the
+    certificate, and between members on one machine the source address equals the destination address.
     """
     from quorate.adapters import pki  # a large module, and most daemons never sign anything
 

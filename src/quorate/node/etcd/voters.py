@@ -1,7 +1,7 @@
-"""Change etcd's voting members from the coordinator, as `core.quorum.votes` decides (design §3).
+"""Add and remove etcd's voting members, as `core.quorum.votes` decides (design §3).
 
-Changes are made one at a time. Each write of a vote is a compare-and-swap on the coordinator's record and on the
-previous value. An etcd membership change may safely be requested twice; the next check shows whether it was applied.
+Only the coordinator (the cluster's elected leader node) makes changes, one at a time. Each write of a node's voter
+status is a compare-and-swap that also fails if the coordinator has changed. Repeating a request to etcd is safe.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class VoterTask:
     """Changes etcd's voters while this node is the coordinator."""
 
     def __init__(self, context: NodeContext, record_open: Callable[[], str]) -> None:
-        """`record_open` returns "" if the light witness cannot let a node continue alone, else a message."""
+        """`record_open` returns why the file or object-store witness may still let a node continue alone, or ""."""
         self._context = context
         self._record_open = record_open
         self.wait_reason = ""

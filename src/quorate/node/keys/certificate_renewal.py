@@ -91,7 +91,7 @@ class CertificateRenewalTask:
         log.info("certificate", detail=f"the certificate of {with_node_prefix(spec.name)} was renewed: {reason}")
 
     def _ca_problem(self) -> Problem | None:
-        """Return a warning if a signing CA must be replaced. Raises OSError or ValueError if it is unreadable."""
+        """Return a warning if a signing CA expires soon. Raises OSError or ValueError if a CA file is unreadable."""
         trusted = [split_pem_bundle((self._certificate.parent / name).read_text()) for name in CA_FILES]
         end = min(parse_pem(signs).expires_at for signs, *_ in trusted)
         if (end - dt.datetime.now(dt.UTC)).days >= CA_EXPIRY_WARNING_DAYS:

@@ -1,7 +1,7 @@
 """Read and write the files with the keys that all nodes share, and rotate the keys (decision 0151).
 
-Each rotation step is idempotent. After a crash during a step, the node works with a mix of old and new files and
-repeats the step. The key generation library takes 10 MB, so it is imported lazily.
+Each rotation step is idempotent. After a crash in a step, the node works with a mix of old and new files and repeats
+the step. The cryptography library is imported lazily, because it uses 10 MB of memory.
 """
 
 from __future__ import annotations
@@ -130,8 +130,8 @@ def use_new_keys(held: NodeKeys) -> NodeKeys:
 def reject_old_keys(held: NodeKeys) -> NodeKeys:
     """Return the key set after the last step of a key rotation: the old keys are no longer trusted.
 
-    Only the API still accepts old certificates, because the store lists the public key of each user and node. Secrets
-    encrypted with an old key remain readable.
+    There are two exceptions. The API still accepts certificates from the old CAs, because it also checks each client's
+    public key against etcd. And secrets encrypted with an old key remain readable.
     """
     used, *previous = split_pem_bundle(held.node_cas)
     return replace(
@@ -145,7 +145,7 @@ def reject_old_keys(held: NodeKeys) -> NodeKeys:
 
 
 def has_matching_ca_keys(held: NodeKeys) -> bool:
-    """Return True if the CA private keys match their certificates. The certificates alone are public."""
+    """Return True if both CA private keys in `held` match their CA certificates."""
     from quorate.adapters import pki
 
     try:

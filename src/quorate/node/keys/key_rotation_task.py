@@ -1,11 +1,10 @@
-"""Rotate the keys that all nodes share on this node, step by step (decision 0151).
+"""Perform this node's steps in rotating the keys that all nodes share (decision 0151).
 
-`core.housekeeping.key_rotation` decides which node takes the next step, and the coordinator's task records that.
-`node.keys.key_files` writes the files. A node that was off during a replacement cannot read the store with its old
-certificate, so it requests the current keys from other nodes.
+`core.housekeeping.key_rotation` decides which node takes the next step. A node that was off during a rotation cannot
+reach etcd with its old certificate, so it requests the current keys from other nodes.
 
-A node also requests the keys before it takes part in the cluster, and periodically from the nodes that are down.
-Otherwise it could follow an evicted machine that has started its own cluster with the old keys and data.
+A node also asks for newer keys at startup, and periodically asks the nodes marked down. Otherwise it could end up in a
+rogue cluster that an evicted machine has started with the old keys and data.
 """
 
 from __future__ import annotations
@@ -118,7 +117,7 @@ class KeyRotationTask:
     async def poll_absent_nodes(self) -> None:
         """Periodically request newer keys from the nodes that are marked down. Never returns.
 
-        This is a separate loop because such a node can take many seconds to respond, which must not delay a rotation.
+        This is a separate loop, so that a slow response from such a node does not delay a key rotation.
         """
         while True:
             await asyncio.sleep(DOWN_NODE_POLL_INTERVAL_S)
@@ -189,19 +188,16 @@ class KeyRotationTask:
             await self._store.commit(guards, [Put(key, encode(held.key_progress))])
 
     def _lease_outlasts_restart(self) -> bool:
-        """Return True if this node's lease would survive a restart of etcd.
-
-        A node whose lease depends on etcd must first wait for an extended lease, which is granted immediately.
-        """
+        """Return True if this node's lease does not depend on etcd, or is long enough to outlast an etcd restart."""
         report = self._context.report
         if report is None or not depends_on_store(self._view.authority):
             return True
         return report.lease_until - report.now > SINGLE_NODE_LEASE_S / 2
 
     async def _take_missed_step(self, known: Versioned[KeyRotation]) -> None:
-        """Catch up on key rotation steps that this node missed, although the rotation is marked as done.
+        """Catch up if etcd marks the key rotation as done, but this node still has older keys.
 
-        If no other node has newer keys, the record is wrong and the rotation starts over.
+        Fetch the new keys from another node. If no node has them, start the rotation again.
         """
         held = await in_thread(key_files.read_keys, self._directory)
         if has_missed_rotation(known.record, held.key_progress) and known.record.number > 1:

@@ -1,1 +1,1 @@
-"""A node's side of the quorum storage, the witness host and the light witness."""
+"""Use the cluster's tie-breaker from a node: shared storage, a witness host, or a file or object-store witness."""

@@ -1,9 +1,8 @@
-"""Execute the decisions of `core.quorum.light_witness` for this node (decision 0035).
+"""Let one of two nodes continue alone, using a light witness: a tie-breaker file or object (decision 0035).
 
-The light witness is polled every second, and more often while etcd has no leader or a step is due.
-
-Only the node named in the witness's record may remove the other node's vote. It first saves on its disk which member it
-removes. The record cannot name both nodes again until that member is removed.
+This module polls the witness and executes the decisions of `core.quorum.light_witness`. Only the node named in the
+witness's record may remove its peer's etcd member. That node first saves the member's ID on disk. Until the removal is
+complete, the record must not be reset to allow both nodes.
 """
 
 from __future__ import annotations
@@ -67,7 +66,7 @@ RETRYABLE_ERRORS: Final = (
 
 
 class LightWitnessTask:
-    """Uses the light witness as a tiebreaker: the node that wins its record continues without the peer."""
+    """Breaks a two-node tie with a file or object-store witness: the node that claims it first continues alone."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -84,7 +83,7 @@ class LightWitnessTask:
     # ---------------------------------------------------------------- public interface
 
     def why_record_open(self) -> str:
-        """Return a message if the light witness may still let a node continue alone, else "".
+        """Return why the light witness (a tie-breaker file or object) may still let a node continue alone, or "".
 
         Some etcd membership changes must wait until this returns "".
         """
@@ -115,11 +114,10 @@ class LightWitnessTask:
             log.warning("light witness", detail="the other node has not taken this one's vote away in time")
 
     async def forbids_start(self) -> bool:
-        """Return True if this node's etcd member must not start.
+        """Return True if this node's etcd member must not start, because that would cause a split brain.
 
-        That is the case if it would be the only voter although the light witness's record names the other node, which
-        can happen after a forced start. If the witness does not respond, the start is allowed: the survivor of a
-        failure must be able to restart.
+        That is so if the member would be the only voter while the tie-breaker witness names the other node, as after a
+        forced quorum. If the witness does not respond, return False: the survivor of a failure must be able to restart.
         """
         kind = light_witness_kind(self._context.quorum_spec)
         if kind is None:
@@ -193,7 +191,7 @@ class LightWitnessTask:
         return CHECK_INTERVAL_S if settled and is_reported else FAST_POLL_INTERVAL_S
 
     async def _act(self, pair: MemberPair, now: float) -> bool:
-        """Execute the next light witness decision. Return True if there is none and etcd has a leader."""
+        """Execute the next tie-breaking step. Return True if nothing was left to do and etcd has a leader."""
         access, state_file = self._access, self._access.state_file
         if pair.has_leader and not self._context.cache_updated_at:
             return False  # the desired record depends on the store, which has not been read yet

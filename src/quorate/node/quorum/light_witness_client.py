@@ -1,6 +1,6 @@
-"""Read and compare-and-swap the light witness's record, and track its state on disk (decision 0035).
+"""Read and compare-and-swap the record on a light witness: a tie-breaker file or object (decision 0035).
 
-The record says which of the two nodes may continue alone. `core.quorum.light_witness` decides its value.
+The record says which of the two nodes may continue alone. `core.quorum.light_witness` decides what to write.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ WITNESS_REQUEST_TIMEOUT_S: Final = 5.0
 
 
 class LightWitnessClient:
-    """Reads and updates the light witness's record, which says which of two nodes may continue alone."""
+    """Reads and updates the tie-breaker file or object that says which of two nodes may continue alone."""
 
     def __init__(self, context: NodeContext) -> None:
         self.record: LightWitnessRecord | None = None
@@ -64,7 +64,10 @@ class LightWitnessClient:
             self._location = (kind, path)
 
     async def read(self) -> None:
-        """Read the light witness's record. Raises OSError if its generation cannot be saved on this node's disk."""
+        """Read the tie-breaker record into `record`.
+
+        Raises OSError if its generation number cannot be saved locally.
+        """
         assert self._witness is not None
         try:
             self.record = await self._witness.read()
@@ -82,10 +85,10 @@ class LightWitnessClient:
                 await self.state_file.record_swap(alone=False)
 
     async def swap(self, holder: int, *, alone: bool) -> None:
-        """Compare-and-swap the light witness's record, to set `holder` as the node that may continue alone.
+        """Compare-and-swap the tie-breaker record, to set `holder` as the node that may continue alone.
 
-        If `alone` is True, the new record is stored in `won_record`. Raises WitnessLost if the witness does not
-        respond; the outcome is then unknown, and `in_doubt` is True.
+        Pass `alone` if this node is about to continue alone: on success, `won_record` is then set. Raises WitnessLost
+        if the witness does not respond; the outcome is then unknown, and `in_doubt` is True.
         """
         assert self._witness is not None
         node, previous, doubted = self._context.node, self.record, self.in_doubt
@@ -122,7 +125,7 @@ class LightWitnessClient:
         )
 
     def why_not_closed(self) -> str:
-        """Return "" if the light witness's record is closed, so that no node may continue alone, else a message.
+        """Return why the tie-breaker record may still let a node continue alone, or "" if it cannot ("closed").
 
         Some etcd membership changes must wait until the record is closed.
         """

@@ -1,4 +1,4 @@
-"""Open the light witness of this node's cluster, and check a new light witness before it is configured."""
+"""Open and validate a light witness: a tie-breaker record on a file share or in an object store."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ async def open_witness(
 
 
 def light_witness_kind(spec: QuorumSpec) -> LightWitnessKind | None:
-    """Return the kind of the cluster's light witness, or None if it has none."""
+    """Return the kind of the cluster's file or object-store witness, or None if it has no such witness."""
     match spec.kind:
         case "share" | "s3" | "azure":
             return spec.kind

@@ -1,11 +1,9 @@
-"""Run an empty etcd member in place of the other node's member, until etcd has elected a leader.
+"""Run an empty, temporary etcd member in place of the lost peer's, so that a two-node cluster can elect a leader.
 
-`core.quorum.light_witness` and `node.quorum.light_witness` decide when this temporary member may run. It runs on this
-machine, but uses the other node's fabric address.
+The temporary member runs on this machine with the peer's etcd IP address. Its data is disposable, because this node's
+own member has all of it. `core.quorum.light_witness` decides when it may run.
 
-The sentinel runs its process, so it stops with the node and survives a daemon restart. A new daemon stops any temporary
-member that it finds, and starts over. The temporary member's data may be lost, because this node's own member has all
-of it.
+The temporary member survives a daemon restart, so a new daemon stops any that it finds and starts over.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Persist what this node must know about the light witness after a crash.
+"""Persist this node's progress with the light witness (a tie-breaker file or object), for use after a crash.
 
-`core.quorum.light_witness` makes the decisions that follow from this state.
+The state includes the newest record generation seen, and any etcd member removal in progress.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ DISK_IO_TIMEOUT_S: Final = 5.0
 
 
 class LightWitnessState(Value, frozen=True, kw_only=True):
-    """This node's persistent state for the light witness.
+    """This node's persistent state for the light witness (a tie-breaker file or object).
 
-    `kind` and `path` locate the witness. `seen` is the highest generation of its record that this node has seen.
-    `removing` is the ID of a member whose removal this node has requested from etcd.
+    `kind` and `path` locate the witness. `seen` is the highest generation number read from the witness. `removing` is
+    the ID of the etcd member that this node is removing, or 0.
     """
 
     kind: str = ""
@@ -35,10 +35,9 @@ class LightWitnessState(Value, frozen=True, kw_only=True):
 
 
 class LightWitnessStateFile:
-    """Keeps this node's light witness state on disk.
+    """Keeps this node's state for the light witness (a tie-breaker file or object) on disk.
 
-    The state is written before any action that depends on it. If the write fails, the methods raise OSError or
-    DiskNotResponding, and the action must not be taken.
+    Save the state before any action that depends on it. If saving raises OSError or DiskNotResponding, do not act.
     """
 
     def __init__(self, path: Path) -> None:
@@ -64,9 +63,9 @@ class LightWitnessStateFile:
             await self._write(replace(self.state, seen=generation))
 
     async def record_swap(self, *, alone: bool) -> None:
-        """Persist whether this node claims the right to continue alone at the light witness.
+        """Persist whether this node may have won the right to continue without its peer.
 
-        True is saved before the claim is written. False is saved only after the witness's record has revoked the right.
+        Save True before writing the claim to the witness. Save False only after the witness has revoked the claim.
         """
         if alone != self.state.alone:
             await self._write(replace(self.state, alone=alone))

@@ -1,9 +1,7 @@
-"""Read and change the votes of the two etcd members in a cluster with a light witness (decision 0035).
+"""Query and change the etcd membership of a two-node cluster with a file or object-store witness (decision 0035).
 
-This module lists both members, removes the other node's vote, and commits writes that need both members' votes.
-
-A starting etcd member opens its client port only once it has found a leader. Until then, the member list comes from its
-peer port. A state file says which listed member is this node's; it is written whenever the member reports a new ID.
+The member list is read from etcd's peer port, because a starting member opens its client port only once it has a
+leader. The local member's ID is saved in a file, so that it can be recognized in that list.
 """
 
 from __future__ import annotations
@@ -29,7 +27,7 @@ ETCD_STATUS_TIMEOUT_S: Final = 0.3
 
 
 class MemberPair(LocalValue):
-    """The voting etcd members of a two-node cluster with a light witness, as last queried.
+    """The voting etcd members of a two-node cluster with a file or object-store witness, as last queried.
 
     `own` and `other` are both None if this node has no vote, or if there are more than two voters.
     """
@@ -45,7 +43,7 @@ class MemberPair(LocalValue):
 
     @property
     def voters(self) -> Literal["alone", "both", "other"]:
-        """Which nodes vote in etcd: this one "alone", "both", or "other" in any other case."""
+        """ "alone" if only this node votes in etcd, "both" if it and its peer vote, and "other" in any other case."""
         if self.own is None:
             return "other"
         return "alone" if self.other is None else "both"
@@ -57,7 +55,7 @@ class MemberPair(LocalValue):
 
 
 class MemberPairManager:
-    """Queries and changes the etcd membership of a two-node cluster with a light witness."""
+    """Queries and changes the etcd membership of a two-node cluster with a file or object-store witness."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -97,8 +95,8 @@ class MemberPairManager:
     async def remove(self, other: Member, spec: NodeSpec, state_file: LightWitnessStateFile) -> None:
         """Perform the next step of removing the peer's etcd member, so that this node can continue alone.
 
-        The removal is first saved on this node's disk, then recorded as pending in the store, and then requested from
-        etcd. etcd may reject it for 5 s.
+        The steps are: save the member's ID on disk, mark its vote as pending, and ask etcd to remove the member. etcd
+        rejects the request until all voters have been connected for 5 s.
         """
         context = self._context
         await state_file.record_removal(other.id)
@@ -117,7 +115,7 @@ class MemberPairManager:
         )
 
     async def write_barrier(self, pair: MemberPair, status: QuorumStorageStatus | None, *, needed: bool) -> None:
-        """Write `status` to etcd as a barrier: while both members vote, its commit proves that both are in sync."""
+        """Write `status` to etcd as a barrier: with two voters, a successful commit proves that both are in sync."""
         context = self._context
         member = context.view.authority.up().get(context.node)
         if not needed or pair.voters != "both" or context.view.authority.pending_voters:

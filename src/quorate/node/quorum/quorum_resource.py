@@ -1,8 +1,7 @@
 """Control the process that manages the quorum storage (a shared disk or directory), and report its status.
 
-The daemon sends that process (`node.quorum.storage_process`) its desired state, a `StorageOrder`. It recomputes the
-order on every heartbeat and every status update, from the cached configuration, the lease, and whether an active peer
-is reachable. `node.etcd.voters` changes the quorum resource's vote (design §3).
+The daemon sends that process (`node.quorum.storage_process`) a desired state, the `StorageOrder`. The desired state
+follows from the cluster configuration, this node's lease, and whether an active peer is reachable (design §3).
 """
 
 from __future__ import annotations
@@ -52,10 +51,10 @@ IDLE_POLL_INTERVAL_S: Final = 0.5
 
 
 class QuorumStorageConnection:
-    """The daemon's connection to the quorum storage process, maintained by `run`.
+    """The daemon's connection to the quorum storage process.
 
-    After a disconnect it reconnects and resends the desired state. `changed` is called after every new status, and when
-    the connection breaks.
+    `run` reconnects after a disconnect and resends the desired state. The callback `changed` is called after every new
+    status, and when the connection breaks.
     """
 
     def __init__(self, path: Path, changed: Callable[[], None]) -> None:

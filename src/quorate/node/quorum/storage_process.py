@@ -1,13 +1,10 @@
-"""The storage process: claim the quorum storage, and run an etcd member on it (design §3).
+"""A separate process that claims the quorum storage (a shared disk or directory) and runs an etcd member on it.
 
-The daemon sends it orders, and `core.quorum.storage_claims` decides its steps. It is a child of the sentinel, not of
-the daemon. So a daemon restart costs no vote, and hung storage affects no other process.
+The daemon sends the desired state, and `core.quorum.storage_claims` decides each step (design §3). This process is not
+a child of the daemon, so a daemon restart does not cost the storage's vote, and hung storage blocks nothing else.
 
-The etcd member inherits the storage's lock or mount, and the kernel kills the member when the storage process exits. On
-shutdown, the storage process stops the member, releases the claim, and closes its socket, in that order.
-
-It performs one action at a time. In between, it waits until the next action is due, an order arrives, or the member
-exits.
+The etcd member inherits the storage's lock or mount, and the kernel kills the member when this process exits. A clean
+shutdown stops the member, releases the claim, and closes the socket, in that order.
 """
 
 from __future__ import annotations
@@ -334,8 +331,8 @@ class QuorumStorageProcess:
     async def _check_data(self, storage_control: QuorumStorageController, order: StorageOrder) -> None:
         """Check whether the quorum storage still has the etcd member's data.
 
-        A member that has lost its data can never start again, so its vote must be removed. Only a response from the
-        storage proves the loss: unreachable storage still has all its data when it returns.
+        A member that has lost its data can never start again, so its vote must be removed. Unreachable storage does not
+        count as data loss.
         """
         assert self._control is not None
         self._check_data_at = boot_time_s() + storage_control.timings.lease_s
@@ -422,9 +419,9 @@ class QuorumStorageProcess:
         self._update_status(runs=True, authorities=order.authorities)
 
     async def _stop_member(self, storage_control: QuorumStorageController, timeout_s: float) -> None:
-        """Stop the etcd member, and report the loss of the quorum storage if the claim expires meanwhile.
+        """Stop the etcd member. If this node's claim on the storage expires first, report that control is lost.
 
-        If its writes hang, as on NFS, even a killed member exits only when they return, and another node can take over.
+        A member with hung writes, as on NFS, can outlast the claim even after SIGKILL.
         """
         expiry = asyncio.get_running_loop().call_later(
             storage_control.expires_at - boot_time_s(), self._report_no_control

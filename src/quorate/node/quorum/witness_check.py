@@ -1,6 +1,6 @@
 """Check once a second that this node can reach the cluster's witness host.
 
-The result has the same form as the storage process's status.
+The result is a `StorageProcessStatus`, so that a witness host is reported like a quorum disk.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""The sentinel process: it sends heartbeats, holds the lease and controls all other processes of the node."""
+"""The sentinel, a node's supervisor process: it sends heartbeats, enforces the lease and runs all other processes."""

@@ -1,9 +1,8 @@
-"""Block the resources' addresses in the kernel's packet filter when the node's lease expires (design §2 b).
+"""Block the resources' virtual IPs with nftables as soon as the node's lease expires (design §2 b).
 
-A failure of the address guard is only logged. Without it, an address is removed shortly after the lease expires,
-together with the other resources.
+If the filter fails, that is only logged: the virtual IPs are removed anyway, shortly after the lease expires.
 
-The sentinel imports this module, so it uses only the standard library and netlink.
+Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations
@@ -42,7 +41,7 @@ class SentinelAddressGuard:
 
     @property
     def table(self) -> str:
-        """The name of the nftables tables to which resource hosts add virtual IPs; "" if the filter is off."""
+        """The name of the nftables tables that list the virtual IPs to block; "" if the filter is off."""
         return NFT_TABLE_NAME if self._guard is not None else ""
 
     def renew(self, until: float) -> None:

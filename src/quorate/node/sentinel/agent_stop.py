@@ -1,10 +1,9 @@
-"""Run `stop` of the OCF agents on a node that has lost its lease (decision 0270).
+"""Run the `stop` action of the OCF agents on a node that has lost its lease (decision 0270).
 
-The sentinel cannot remove an agent's addresses, routes or links. It starts a resource host that takes no commands and
-only calls `stop`. That host's exit status 0 is the only proof. No timeout replaces it, and the watchdog is not fed
-meanwhile.
+Only an agent can undo its own addresses, routes or links, so a helper process calls each agent's `stop`. The resources
+count as stopped only when the helper exits with status 0, never after a timeout. Until then, the watchdog is not fed.
 
-The sentinel imports this module, so it uses only the standard library.
+Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations
@@ -51,7 +50,7 @@ class AgentStopper:
         return not self.children.running() and boot_time_s() >= self._next_at
 
     def begin(self, resources: Iterable[str]) -> None:
-        """Spawn a helper that runs OCF `stop` for `resources`, in order. Their processes must have exited."""
+        """Spawn a helper that runs OCF `stop` for `resources`, in order. Kill the resources' processes first."""
         paths, left = self._paths, [resource for resource in resources if resource not in self._stopped]
         self._stopping, self._next_at = frozenset(left), boot_time_s() + MIN_BACKOFF_S
         argv = (
@@ -76,9 +75,9 @@ class AgentStopper:
             self._next_at, self._pause_s = boot_time_s() + self._pause_s, min(2 * self._pause_s, MAX_BACKOFF_S)
 
     def forget(self, *, has_hosts: bool) -> None:
-        """Discard the record of stopped OCF resources, because they may now be started again.
+        """Forget which OCF resources were stopped, because they may now be started again.
 
-        `has_hosts` is True if their resource host processes are still alive.
+        `has_hosts` is True if the processes that monitor these resources (the resource hosts) are still alive.
         """
         self.children.stop(PROCESS_NAME, signal.SIGKILL)
         for resource in () if has_hosts else self._stopped:

@@ -1,6 +1,6 @@
-"""The sentinel's end of its Unix socket connection to the daemon.
+"""The Unix socket on which the sentinel (the node's supervisor process) talks to the daemon.
 
-There is at most one such connection at a time. The sentinel imports this module, so it uses only the standard library.
+There is at most one connection at a time. This module uses only the standard library.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class DaemonConnection:
         on_connect: Callable[[], None],
         previous: int = -1,
     ) -> None:
-        """Listen on the socket at `path`. `previous` is the connection from before a re-exec, or -1."""
+        """Listen on the socket at `path`. `previous` is a connection's descriptor inherited over a re-exec, or -1."""
         self._selector = selector
         self._on_message = on_message
         self._on_connect = on_connect

@@ -1,9 +1,8 @@
-"""Inject a failure for a drill: kill processes, or isolate this node for some seconds (decision 0189).
+"""Inject a failure for a failover drill: kill processes, or isolate this node for some seconds (decision 0189).
 
-The kernel itself lifts the isolation: each blocked address times out, even if no Quorate process is left. The empty
-nftables table is removed afterwards, at the latest when the sentinel restarts.
+The isolation uses nftables entries with a timeout, so it ends even if no Quorate process is left.
 
-The sentinel imports this module, so it uses only the standard library and netlink.
+Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
-"""Keep the kernel's routes to the other nodes' fabric addresses up to date (design §3).
+"""Maintain the routes to the other nodes' fabric addresses: the fixed IPs of their etcd members (design §3).
 
-`core.network.routes` chooses the network for each route. When heartbeats show that a path is lost, the route moves to
-another network.
+When heartbeats show that a network has failed, the route moves to another one, which `core.network.routes` chooses.
 
-The sentinel imports this module, so it uses only the standard library.
+Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from quorate.node.hardening import DeduplicatingLogger
 
 
 class FabricRoutes:
-    """Manages this node's fabric address (the IP address of its etcd member) and the routes to its peers'."""
+    """Manages the fixed IP of this node's etcd member (its fabric address), and the routes to the peers' IPs."""
 
     def __init__(self, own_address: str, own_networks: dict[str, str], *, managed: bool) -> None:
         self._own = own_address
@@ -30,11 +29,10 @@ class FabricRoutes:
                 self._problem_log.report(f"fabric address {own_address}", problem)
 
     def restore(self, fabrics: dict[int, str], addresses: dict[int, dict[str, str]]) -> None:
-        """Set the node's own fabric address and the routes to other nodes again.
+        """Re-add the IP of this node's etcd member and the routes to the other members.
 
-        The kernel removes addresses and routes together with their interface, and does not report the removal.
-
-        `fabrics` has the fabric address of each node. `addresses` has the address of each node on each network.
+        The kernel silently removes addresses and routes together with their interface. `fabrics` has each node's etcd
+        IP. `addresses` has each node's address on each network.
         """
         if self._routes is None:
             return
@@ -49,7 +47,7 @@ class FabricRoutes:
             self._problem_log.clear("routes to fabric addresses")
 
     def close(self) -> None:
-        """Remove the node's own fabric address after a clean shutdown. The routes have no effect without it."""
+        """Remove the IP of this node's etcd member after a clean shutdown. The routes stay, but have no effect."""
         if self._routes is not None:
             with contextlib.suppress(OSError):
                 self._routes.remove_address(self._own)
@@ -64,10 +62,10 @@ class FabricRoutes:
         large_packet_networks: tuple[str, ...],
         now: float,
     ) -> str | None:
-        """Route a peer's fabric address over the best working network. Return that network if the route changed.
+        """Route a peer's etcd IP, `fabric`, over the best working network. Return that network if the route changed.
 
-        `working` are the networks on which the peer's heartbeats arrive. `large_packet_networks` also pass the MTU
-        probe.
+        `working` are the networks on which the peer's heartbeats arrive. `large_packet_networks` are those among them
+        that pass the MTU probe.
         """
         if self._routes is None or not fabric:
             return None

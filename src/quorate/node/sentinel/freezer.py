@@ -1,13 +1,12 @@
-"""Freeze the groups that allow it while this node has no lease, and thaw them later (design §4 rule 15).
+"""Freeze resource groups while this node has no lease, and thaw them when it returns (design §4 rule 15).
 
-One cgroup contains all resource hosts, their process helpers and their programs. The sentinel freezes it as a whole. So
-no resource type's code runs without a lease, and a program that is just starting is frozen too. Then the sentinel
-removes all virtual IPs, freezes the systemd units, and kills everything of the other groups.
+One cgroup contains the resource hosts (the processes that run the resource types' code) and the programs they start. It
+is frozen as a whole, so nothing in it runs without a lease. Then all virtual IPs are removed, systemd units are frozen,
+and the groups that do not allow freezing are killed.
 
-A resource host that runs without a lease always kills its resources. So thawing this cgroup too early only makes the
-hosts kill their programs.
+Thawing too early is safe: a resource host that runs without a lease kills its resources.
 
-The sentinel imports this module, so it uses only the standard library.
+Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations
@@ -49,9 +48,9 @@ class CannotSuspend(OSError):
 
 
 class Freezer:
-    """Freezes resource groups with the cgroup freezer when the lease expires, and thaws them if it returns.
+    """Freezes resource groups with the cgroup freezer when the lease expires, and thaws them if the lease returns.
 
-    `group` is the cgroup of the resource hosts and their programs. All methods raise OSError if something may still be
+    `group` is the cgroup that contains the resources' processes. All methods raise OSError if a resource may still be
     running. The caller must then terminate all resources.
     """
 
@@ -93,9 +92,8 @@ class Freezer:
     def suspend(self, order: FreezeGroups, *, block_addresses: Callable[[], bool]) -> None:
         """Freeze the groups listed in `order`, and start killing all others.
 
-        If this misses the deadline in `order`, the kernel kills the sentinel. `block_addresses` returns True if
-        nftables now blocks all virtual IPs. It can take 50 ms, which is longer than the resource hosts wait for the
-        freeze.
+        If the deadline in `order` is missed, the kernel kills this process. `block_addresses` blocks all virtual IPs
+        with nftables and returns True on success. It is called after the freeze, because it can take 50 ms.
         """
         self._frozen_groups = {group: self._resources_of.get(group, ()) for group in order.groups}
         with syscalls.kill_deadline(order.by):
@@ -227,8 +225,8 @@ class Freezer:
     def resume(self, by: float) -> None:
         """Restore the virtual IPs and their routes, and thaw the groups.
 
-        If this misses the deadline `by`, the kernel kills the sentinel. The resource hosts are thawed before the
-        systemd units, because they kill the units if the sentinel hangs.
+        If the deadline `by` is missed, the kernel kills this process. The processes that monitor resources are thawed
+        before the systemd units, so that they can kill the units if this process hangs.
         """
         assert self._frozen_at is not None
         self._handles.forget_stops(has_hosts=True)

@@ -1,8 +1,7 @@
-"""The state that a running sentinel hands over when it re-executes itself (decision 0194).
+"""The state file with which the sentinel (the node's supervisor process) survives its re-exec (decision 0194).
 
-`next_program` explains the re-exec. This module defines the state file. It contains only plain values and messages that
-releases exchange anyway, so that the next release can read it. The sentinel imports this module, so it uses only the
-standard library.
+The file has only plain values and protocol messages, so that the next release can read it. See `next_program` for the
+re-exec. This module uses only the standard library.
 """
 
 from __future__ import annotations
@@ -52,7 +51,7 @@ class ShutdownState:
 
 @dataclass(frozen=True, slots=True)
 class HandOverState:
-    """Everything that the sentinel needs after a re-exec."""
+    """The state that the sentinel (the node's supervisor process) carries across its re-exec in an upgrade."""
 
     loop: LoopState
     messages: tuple[ConfigMessage, ...]

@@ -1,12 +1,10 @@
-"""Track the processes, addresses and units of this node's resources, so that the sentinel can kill them.
+"""Track what this node's resources use, so that the sentinel (the node's supervisor process) can remove it all.
 
-A handle identifies a process, an address or a systemd unit that a resource uses. It is written to a file before a
-resource host starts or adds that object (design §2 and §4 rule 10).
+A *handle* identifies one such object: a process, an IP address, a mount or a systemd unit. Each handle is written to a
+file before its object is created (design §2 and §4 rule 10). Processes are killed through pidfds, so a reused PID is
+never hit.
 
-Processes are killed through pidfds, so a reused PID is never hit. Addresses are deleted. Everything is gone once every
-pidfd has reported its process's exit.
-
-The sentinel imports this module, so it uses only the standard library.
+This module uses only the standard library.
 """
 
 from __future__ import annotations
@@ -54,10 +52,9 @@ class HandleRegistry:
     """A file-backed registry of the processes, addresses, units and mounts ("handles") that resources use."""
 
     def __init__(self, path: Path, boot_id: str, agents: AgentStopper | None = None) -> None:
-        """Load the registry file that a previous sentinel left.
+        """Load the registry file that a previous run of this node left. Ignore its entries after a reboot.
 
-        After a reboot, none of its processes or addresses exists, but its node incarnation is still needed. Without
-        `agents`, only a reboot undoes what an OCF agent has changed.
+        `agents` runs the `stop` action of OCF agents. If it is None, only a reboot undoes what an agent has changed.
         """
         self._path = path
         self._boot_id = boot_id
@@ -88,7 +85,7 @@ class HandleRegistry:
             self.same_boot = False
 
     def begin_incarnation(self, incarnation: str) -> None:
-        """Record the node incarnation to which all handles registered from now on belong."""
+        """Record the incarnation (the ID of this node's current cluster membership) that owns new entries."""
         if incarnation != self.incarnation:
             self.incarnation = incarnation
             self._try_write()
@@ -122,7 +119,7 @@ class HandleRegistry:
             self._try_write()
 
     def rename_host(self, host: str, new_name: str) -> None:
-        """Reassign the handles of a resource host process after it was renamed."""
+        """Move the registry entries of the resource host (a worker process) named `host` to `new_name`."""
         self.held = {handle: new_name if owner == host else owner for handle, owner in self.held.items()}
         self._try_write()
 
@@ -156,7 +153,7 @@ class HandleRegistry:
         return kernel.create_timerfd(AGENT_STOP_POLL_INTERVAL_S)
 
     def _try_write(self) -> None:
-        """Save the registry, and only log a failure: stale entries are harmless, but an exception is fatal."""
+        """Save the registry, and only log a failure: stale entries are harmless, but an exception stops the node."""
         try:
             self._write()
         except OSError as problem:
@@ -174,7 +171,7 @@ class HandleRegistry:
 
 
 def _still_runs(handle: Handle) -> bool:
-    """Kill a handle's processes. Return True if one is left, which could redo what `stop` has undone."""
+    """Kill the process or cgroup `handle`. Return True if it has not exited yet."""
     descriptor = terminate_handle(handle) if isinstance(handle, ProcessHandle | CgroupHandle) else -1
     if descriptor >= 0:
         os.close(descriptor)
@@ -188,10 +185,10 @@ def _entry(handle: Handle, host: str, resource: str) -> str:
 
 
 def sort_for_termination(held: Iterable[Handle]) -> list[Handle]:
-    """Sort handles in the order in which they must be terminated: file systems and disks last.
+    """Sort the processes, addresses and mounts of resources for termination: file systems and disks come last.
 
-    If ext4 is shut down during a write, the kernel can tell the program that lost data is on disk. So the program is
-    killed first, before it can acknowledge that data to anybody.
+    If ext4 is shut down during a write, the kernel can report success for data that was lost. So programs are killed
+    first, before they can acknowledge such data to a client.
     """
     last = (FileSystemHandle, NetworkFileSystemHandle, ReplicatedDiskHandle)
     return sorted(held, key=lambda handle: isinstance(handle, last))
@@ -205,11 +202,10 @@ NO_SUCH_PROCESS_ERRNOS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINV
 
 
 def terminate_handle(handle: Handle) -> int:
-    """Start terminating what a handle refers to: kill a process, delete an address, shut down a file system.
+    """Start terminating one object of a resource: kill a process, delete an address, or shut down a file system.
 
-    Return -1 if it is gone. Otherwise return a file descriptor, and call this function again when that becomes
-    readable: a file system may still be in use after the process that should shut it down has exited. Raises OSError if
-    termination fails. The sentinel must then not report the node's resources as stopped.
+    Return -1 if the object is gone. Otherwise return a file descriptor, and call this function again when the
+    descriptor becomes readable. Raises OSError on failure; the node's resources must then not be reported as stopped.
     """
     match handle:
         case AddressHandle(interface_index=index, address=address, prefix_length=length):
@@ -233,7 +229,7 @@ def terminate_handle(handle: Handle) -> int:
 
 
 def _terminate_unit(handle: UnitHandle) -> int:
-    """Kill a systemd unit, or, if a stop-list file exists for it, spawn a helper that has systemd stop it."""
+    """Kill a systemd unit. If a file lists units to stop with it, spawn a helper that has systemd stop them."""
     try:
         stop_list = stop_list_path(handle.unit).open("rb")
     except FileNotFoundError:

@@ -1,7 +1,7 @@
-"""The socket on which resource hosts register their processes and addresses with the sentinel.
+"""The socket on which resources register their processes and IP addresses before creating them.
 
-The sentinel can then terminate them without the resource hosts' help (design §2 and §4 rule 10). It imports this
-module, so the module uses only the standard library.
+The sentinel (the node's supervisor process) can then remove them even if the resource's code hangs (design §2 and §4
+rule 10). This module uses only the standard library.
 """
 
 from __future__ import annotations
@@ -38,9 +38,8 @@ class OrphanCleanupError(Exception):
 class HandlesServer:
     """Registers the processes and addresses of one node's resources, and terminates them.
 
-    `may_register` returns True if resource hosts may start something. `on_all_ended` is called when all processes and
-    addresses of an incarnation are certainly gone. `host_of` returns the name of the resource host with a given PID, or
-    "": a renamed host does not know its current name.
+    `may_register` returns True if resources may start something now. `on_all_ended` is called when `terminate_all` has
+    finished. `host_of` maps a PID to the name of a resource host (a process that runs resources), or to "".
     """
 
     def __init__(
@@ -61,7 +60,7 @@ class HandlesServer:
         self._terminating: set[Handle] = set()
 
     def listen(self, path: Path, previous: Iterable[int] = ()) -> None:
-        """Accept resource hosts on the Unix socket at `path`. `previous` are the connections from before a re-exec."""
+        """Listen on the Unix socket at `path`. `previous` are descriptors of connections inherited over a re-exec."""
         for descriptor in previous:
             self._accept(socket.socket(fileno=descriptor))
         listen(path, self._selector, self._accept)
@@ -123,8 +122,8 @@ class HandlesServer:
     def wait_for_orphans(self) -> str:
         """Block until all resource processes and addresses from this node's previous run are gone.
 
-        The node must not join the cluster before that (rule 13). Return the ID of the incarnation that is now known to
-        be stopped, or "" if the registry file is missing, corrupt, or older than the last boot.
+        The node must not join the cluster before that (rule 13). Return the previous run's incarnation ID, or "" if the
+        registry file is missing, corrupt, or older than the last boot.
         """
         while True:
             try:
@@ -137,10 +136,10 @@ class HandlesServer:
                 time.sleep(ORPHAN_CLEANUP_RETRY_S)
 
     def terminate_orphans(self) -> str:
-        """Terminate the resource processes and addresses that a previous sentinel left since the last boot.
+        """Terminate the resource processes and addresses that this node's previous run has left.
 
-        Return the ID of the incarnation that is now known to be stopped, or "". Raises `OrphanCleanupError` if
-        something remains; the node must then not join the cluster (rule 13).
+        Return that run's incarnation ID, or "" if it is unknown or predates the last boot. Raises `OrphanCleanupError`
+        if something remains; the node must then not join the cluster (rule 13).
         """
         deadline = boot_time_s() + ORPHAN_CLEANUP_TIMEOUT_S
         while ending := self._start_terminating_orphans():
@@ -169,11 +168,10 @@ class HandlesServer:
         return ending
 
     def terminate_all(self, incarnation: str, children: ChildProcessTable) -> None:
-        """Terminate all processes and addresses of resources, and call `on_all_ended` when they are gone.
+        """Terminate all processes and addresses of resources. Call `on_all_ended` only when all are gone.
 
-        Raises OSError if one cannot be terminated and may still exist. The sentinel then exits, and the kernel kills
-        its children. The next sentinel reads the same list and terminates the rest. The incarnation is never confirmed
-        dead before everything is gone.
+        Raises OSError if one cannot be terminated. This process then exits, the kernel kills its children, and its
+        successor terminates the rest from the registry file.
         """
         descriptors = self._terminate_held()
         for name, child in children.table.items():
@@ -215,7 +213,7 @@ class HandlesServer:
         self._on_all_ended(incarnation)
 
     def is_clear_of(self, host: str) -> bool:
-        """Return True if a dead resource host has left no process or address. Retry terminating any that remain."""
+        """Return True if the dead worker process `host` has left no process or address. Retry terminating any left."""
         self.on_host_exit(host)
         left = (held for held, owner in self.handles.held.items() if owner == host)
         return all(isinstance(held, OtherHandle) and not self.is_terminating for held in left)
@@ -226,9 +224,9 @@ class HandlesServer:
         return bool(self._pending_descriptors)
 
     def on_host_exit(self, host: str) -> None:
-        """Terminate the processes and addresses that a dead resource host left behind.
+        """Terminate the processes and addresses that a dead resource host (a process that runs resources) has left.
 
-        Each stays registered until it is gone, so the sentinel never reports it as stopped too early.
+        Each stays registered until it is gone, so that it is never reported as stopped too early.
         """
         if self._pending_descriptors:
             return

@@ -1,11 +1,10 @@
 """Decide whether the daemon hangs and must be killed (design §2).
 
-The daemon hangs if it reports no progress for too long. Up to `MAX_CPU_WAIT_S` of run-queue wait is not counted,
-because a new process would wait just as long. The caller measures this wait only when `needs_cpu_wait` returns True,
-and so never for a healthy daemon.
+The daemon counts as hung if it reports no progress for too long. Up to `MAX_CPU_WAIT_S` of waiting for a CPU is not
+counted, because a restarted daemon would wait just as long. Independently of this module, `core.authority.lease` takes
+the coordinator (cluster leader) role from an unresponsive daemon sooner.
 
-The coordinator role does not depend on this module: `core.authority.lease` releases an unresponsive daemon's role
-sooner, even if it was only waiting for a CPU. The sentinel imports this module, so it uses only the standard library.
+Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ class HangDetector:
             self._timeout_s = self.hang_limit_s
 
     def on_stall(self, now: float) -> None:
-        """Reset the hang timer after the sentinel itself stalled and may have missed the daemon's progress."""
+        """Reset the hang timer, because this process itself stalled and may have missed the daemon's keepalives."""
         self._reset(now)
 
     def stop_watching(self) -> None:

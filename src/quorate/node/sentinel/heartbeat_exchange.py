@@ -1,7 +1,7 @@
-"""Build the datagrams for peers, and validate those that arrive (design §4).
+"""Build outgoing heartbeat datagrams, and validate incoming ones (design §4).
 
-`PeerSessions` decides which datagrams prove that a peer is alive, and `PeerPaths` measures the paths. This module calls
-both. It has no sockets and no clock, so the simulator can use it too.
+`PeerSessions` decides which datagrams prove that a peer is alive, and `PeerPaths` keeps statistics for each network
+path. This module uses no sockets and no clock, so it also runs in the simulator.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from quorate.wire.heartbeat import Frame
 
 
 class HeartbeatExchange:
-    """Builds and validates one sentinel's datagrams. All times are this node's seconds since boot."""
+    """Builds and validates one node's heartbeat datagrams. All times are this node's seconds since boot."""
 
     def __init__(self, sessions: PeerSessions, paces: PeerTimings) -> None:
         self.sessions = sessions
@@ -46,8 +46,8 @@ class HeartbeatExchange:
     ) -> Frame:
         """Build the datagram that carries a heartbeat to a node over a network.
 
-        It piggybacks an acknowledgement of the peer's heartbeat with the timestamp `acknowledged_at`, if that is the
-        timestamp being echoed. Pass 0.0 for no acknowledgement.
+        `acknowledged_at` is the timestamp of a heartbeat from the peer to acknowledge, or 0.0 for none. The
+        acknowledgement is included only if the datagram echoes that same timestamp.
         """
         envelope = self.sessions.envelope_for(node, network, now)
         acknowledges = 0.0 < acknowledged_at == envelope.echo_sent_at
@@ -71,7 +71,10 @@ class HeartbeatExchange:
         )
 
     def reply_frame(self, frame: Frame, network: str, message: Heartbeat, *, refused: bool) -> Frame:
-        """Build the handshake reply to a heartbeat. The peer echoes it to prove liveness, unless `refused` is set."""
+        """Build the handshake reply to a heartbeat.
+
+        `refused` tells the peer that it is rejected as a duplicate node.
+        """
         envelope = self.sessions.reply_envelope(frame.envelope, frame.message.sent_at)
         return self._frame(frame.message.sender.node, network, message, envelope)._replace(refused=refused)
 

@@ -1,17 +1,13 @@
-"""The sentinel's datagram sockets: one for each network, bound to this node's address and to its interface.
+"""The UDP sockets for heartbeats: one per network, bound to this node's address and to its interface.
 
-This module signs outgoing datagrams, and drops incoming ones that fail authentication. Other modules interpret them.
+Outgoing datagrams are signed, and incoming ones that fail authentication are dropped. Without the interface binding,
+the kernel would accept heartbeats from any interface, including the client network. Loopback and tunnel interfaces are
+exempt, because their addresses are reached through other interfaces.
 
-A socket belongs to an address, not to a network's name, so a renamed network keeps its socket. It is bound to the
-interface that has the address. Otherwise the kernel would accept datagrams for the address on every interface,
-including the client network. Sockets for addresses on a loopback or tunnel interface are not bound to it, because such
-addresses are reached in many ways.
+A machine that lacks its configured address, such as a cloned VM, sends from its actual address in the same subnet.
+Other nodes reply to that address too, which lets them tell a clone from the original.
 
-A machine may lack its recorded address, because it got another one or is a clone of the machine with that address. It
-then sends from its own address in the same subnet. Other nodes reply to that address, and so learn which of the two
-machines it is.
-
-The sentinel imports this module, so it uses only the standard library.
+Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations
@@ -86,7 +82,7 @@ class HeartbeatSockets:
     def __init__(
         self, node: int, keys: bytes, port: int, selector: selectors.BaseSelector, receive: ReceiveCallback
     ) -> None:
-        """`keys` is the content of the heartbeat key file. The first key signs; any key is accepted."""
+        """`keys` is the content of the heartbeat key file. The first key signs datagrams; all keys verify them."""
         self.addresses: dict[int, dict[str, str]] = {}
         """The address of each node on each network."""
         self._peers: dict[int, dict[str, str]] = {}
@@ -142,10 +138,10 @@ class HeartbeatSockets:
         return next((own for own in here if any(_in_subnet(peer, own, here[own]) for peer in peers)), "")
 
     def peers(self) -> dict[int, tuple[str, ...]]:
-        """Return the other nodes, each with the local networks over which it is reachable.
+        """Map each other node to the local networks over which it is reachable.
 
-        These are the networks that both nodes share or, if there are none, the local networks that are routed to the
-        peer.
+        These are the networks that both nodes share. If they share none, the networks with a route to the peer are
+        used.
         """
         return {node: tuple(addresses) for node, addresses in self._peers.items()}
 
@@ -294,7 +290,7 @@ def _in_subnet(peer: str, address: str, own: LocalAddress) -> bool:
 
 
 def _device(own: LocalAddress | None, address: str) -> tuple[str, int]:
-    """Return the interface to which the socket for an address must be bound, and the size of its large datagrams."""
+    """Return the interface to bind a socket for `address` to ("" for none), and the size of its MTU probes."""
     headers = _IPV6_HEADERS if ":" in address else _IPV4_HEADERS
     link = own.link if own is not None else None
     if link is None or not link.mtu:

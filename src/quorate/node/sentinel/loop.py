@@ -1,7 +1,7 @@
-"""The sentinel's state machine: it handles heartbeats, messages from the daemon, and timers.
+"""The state machine of the sentinel (the node's supervisor process), which runs heartbeats and the lease.
 
-The outputs are datagrams to send, reports for the daemon, and commands to freeze or terminate resources. This module
-does no I/O. `node.sentinel.sentinel` runs it with a selector, and the simulator calls it directly.
+The inputs are heartbeats, messages from the daemon, and timers. The outputs are datagrams, reports for the daemon, and
+commands to freeze or terminate resources. There is no I/O here, so the simulator can run this module too.
 """
 
 from __future__ import annotations
@@ -62,9 +62,9 @@ class ReceivedFrame(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class LoopState:
-    """The heartbeat and lease state that survives the sentinel's re-exec, unnoticed by peers (decision 0194).
+    """The heartbeat and lease state that the node's supervisor process keeps across a re-exec (decision 0194).
 
-    The new process restores its view of the peers by replaying their last datagrams.
+    It includes each peer's last datagrams, which the new program replays to learn which peers are alive.
     """
 
     lease: LeaseState
@@ -165,9 +165,9 @@ class SentinelLoop:
         )
 
     def resume(self, state: LoopState, now: float) -> None:
-        """Restore the state saved before the sentinel's re-exec. Call `set_peers` first.
+        """Restore the heartbeat and lease state that was saved before a re-exec. Call `set_peers` first.
 
-        Heartbeats missed during the re-exec are not held against the peers.
+        Heartbeats missed during the re-exec do not count toward a peer's timeout.
         """
         self.exchange.sessions.sent = state.datagrams_sent
         self._serials = dict(state.serials)
@@ -201,7 +201,7 @@ class SentinelLoop:
         return working, self.exchange.large_packet_networks(node, working)
 
     def set_member_log(self, log: RaftLogPosition | None, now: float, *, in_use: bool, led: bool) -> None:
-        """Set the local etcd member's Raft log position for heartbeats. Send them now if its state has changed."""
+        """Set the etcd log position that heartbeats carry. Send heartbeats now if the etcd member's state changed."""
         new = (log is None) != (self.log is None) or (in_use, led) != (self.log_in_use, self.log_led)
         self.log, self.log_in_use, self.log_led = log, in_use, led
         if new:
@@ -284,8 +284,8 @@ class SentinelLoop:
     def set_timings(self, timings: Timings, now: float, paces: PeerTimings | None = None) -> None:
         """Change the heartbeat interval and timeout. The lease duration is not affected.
 
-        Nodes learn of a change at different times. So each pair first uses the shorter interval and the longer timeout,
-        and switches once every node has the new values. Thus the change causes no false suspicion.
+        Nodes learn of a change at different times. To avoid false failure detection, this node uses the shorter
+        interval and the longer timeout for `TIMINGS_CHANGE_DELAY_S`, and only then the new values.
         """
         wanted = (timings, paces or PeerTimings(timings.pace))
         if wanted == self._wanted_timings:
@@ -317,7 +317,7 @@ class SentinelLoop:
         self._report(now)
 
     def on_renewal(self, renewal: Renewal, now: float) -> None:
-        """Extend this node's lease or coordinator role after the daemon has renewed it through etcd."""
+        """Extend this node's lease, or its term as cluster coordinator, after the daemon renewed it through etcd."""
         acting = self.lease.acting(now)
         reported_late = self._reported_at >= self._renewal_due_at()
         self._outputs += self.lease.renew(renewal, now)
@@ -335,7 +335,7 @@ class SentinelLoop:
             self._report(now)
 
     def on_all_terminated(self, incarnation: str, now: float) -> None:
-        """Record that all resource processes and addresses of this node's `incarnation` are confirmed gone."""
+        """Record that all resource processes and addresses of `incarnation` (one run of this node) are gone."""
         self._outputs += self.lease.confirm_stopped(incarnation, now)
         self.links.watch(self.lease.order.watched, now)
         self._send_heartbeats(now)
@@ -351,7 +351,7 @@ class SentinelLoop:
         self._report(now)
 
     def terminate(self, reason: str, now: float) -> None:
-        """Permanently terminate all resources of the current incarnation, whether running or frozen."""
+        """Permanently terminate all of this node's resources, whether running or frozen."""
         self._outputs += self.lease.revoke(reason, now)
 
     def on_daemon_stopping(self, now: float) -> None:
@@ -415,7 +415,7 @@ class SentinelLoop:
         self._send_to([node for node in nodes if not (due_only and node in self.resting)], now, is_regular=due_only)
 
     def _health_indicators(self, now: float) -> set[object]:
-        """Return a set that loses an element with each fault that this node or the coordinator detects."""
+        """Return a set of things that currently work, such as peers and networks. A lost element signals a fault."""
         coordinator = self.lease.order.coordinator
         newest = self._newest.get(coordinator)
         _, whole_networks = self.networks_to(coordinator, now)
@@ -492,7 +492,7 @@ class SentinelLoop:
         )
 
     def report_now(self, now: float) -> None:
-        """Queue a status report for a newly connected daemon, with the last `Order` that its predecessor sent."""
+        """Queue a status report for a newly connected daemon, including the previous daemon's last `Order` message."""
         self._report(now, with_order=True)
 
 

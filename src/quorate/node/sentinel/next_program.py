@@ -1,11 +1,10 @@
-"""Re-execute the sentinel with the code of another release, in the same process (decision 0194).
+"""Re-execute the sentinel (the node's supervisor process) with the code of another release (decision 0194).
 
-The node's processes stay children of this process. The new program takes some time to start. Meanwhile a fork of the
-previous one, the *stand-in*, continues with all its sockets: it sends heartbeats, renews the lease, and terminates all
-resources if the lease expires. When the new program is ready, the stand-in hands over its state and sockets, and exits.
-So nobody notices the change.
+The PID stays the same, so the node's processes remain its children. While the new code starts, a fork of the old
+sentinel, the *stand-in*, sends heartbeats and enforces the lease. The stand-in then passes its state and sockets to the
+new sentinel, and exits.
 
-The sentinel imports this module, so it uses only the standard library.
+This module uses only the standard library.
 """
 
 from __future__ import annotations
@@ -38,11 +37,10 @@ DONE_MESSAGE: Final = b"done"
 
 
 class Reexecutor:
-    """Saves the sentinel's state, and re-executes the sentinel with a new release when the daemon requests it.
+    """Re-executes the sentinel (the node's supervisor process) with a new release when the daemon requests it.
 
-    `options` are the settings of node.toml. `state` returns the current state, or None if it cannot be handed over now.
-    `respond` sends a message to the daemon. `stand_in` is called in the forked child that acts as the sentinel until
-    the new program is ready.
+    `options` are the settings of node.toml. `state` returns the sentinel's state, or None if it cannot be saved now.
+    `respond` sends a message to the daemon. `stand_in` is called in the fork that substitutes for the sentinel.
     """
 
     def __init__(
@@ -77,10 +75,10 @@ class Reexecutor:
             self._respond(channel.StateCopied())
 
     def execute_pending(self) -> None:
-        """Re-execute the sentinel if the daemon has requested it.
+        """Re-execute this process with a new release, if the daemon has requested that.
 
-        This returns in a forked child, which acts as the sentinel until the new program is ready. In the original
-        process, it returns only if the exec fails.
+        The call returns in a forked child, which does this process's work until the new release is ready. In the
+        original process, the call returns only if the exec fails.
         """
         if self.pending is None:
             return
@@ -94,7 +92,7 @@ class Reexecutor:
             )
 
     def _execute(self, pending: channel.ReplaceProgram) -> socket.socket | None:
-        """Fork, and exec in the parent. Return a socket to the parent in the child, or None if the exec fails."""
+        """Fork, then exec in the parent. The child returns a socket to the parent; a failed exec returns None."""
         log(f"the sentinel replaces its program by {pending.python}")
         own, of_next = socket.socketpair()
         was_executed, executes = os.pipe()  # exec closes the write end, which tells the stand-in to start

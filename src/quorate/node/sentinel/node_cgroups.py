@@ -1,16 +1,14 @@
-"""Split a node's processes into cgroups, so that resources can be frozen and cannot starve the node.
+"""Split a node's processes into cgroups, so that resources can be frozen and cannot starve the cluster software.
 
-One cgroup is for the sentinel, the daemon and etcd, one for resource hosts and programs, and one for the rest, such as
-the console. All are below the cgroup in which the sentinel was started, which must be delegated to Quorate (systemd:
-`Delegate=yes`).
+There are three: one for Quorate's core processes and etcd, one for resources, and one for tools such as the console.
+Their parent is the cgroup in which the node was started, which must be delegated (systemd: `Delegate=yes`).
 
-Within a cgroup, the nice value applies per thread, so a program with hundreds of busy threads outweighs the daemon.
-Between cgroups only their weight counts. That requires the cgroup v2 `cpu` controller in the delegated cgroup.
+CPU time is shared by cgroup weight, which needs the cgroup v2 `cpu` controller. Nice values would not do: they apply
+per thread, so a program with hundreds of busy threads would outweigh the daemon.
 
-The resource hosts have their own cgroup below the one for resources, so that `adapters.program_cgroups` can add sibling
-cgroups with limits for programs. The kernel allows those only below a cgroup without processes.
+The resources' cgroup has processes only in its children. Otherwise the kernel would not allow per-program limits.
 
-The sentinel imports this module, so it uses only the standard library.
+Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations
@@ -50,12 +48,12 @@ class NodeCgroups:
 
     @property
     def resources(self) -> Path:
-        """The cgroup of everything that the resource hosts start, except systemd units."""
+        """The cgroup of all processes of resources, except systemd units."""
         return self.top / RESOURCES_CGROUP_NAME
 
     @property
     def hosts(self) -> Path:
-        """The cgroup of the resource hosts."""
+        """The cgroup of the resource hosts: the processes that run the resource types' code."""
         return self.resources / RESOURCE_HOSTS_CGROUP
 
     @property

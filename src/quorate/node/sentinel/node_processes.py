@@ -1,10 +1,9 @@
-"""Run the processes of one node: the daemon, the resource hosts, and those that the daemon requests.
+"""Run a node's processes: the daemon, the resource hosts (which run resources), and others such as etcd.
 
-The web console starts on the first browser request. Most nodes never need it, and its start takes as much CPU time as
-the daemon's.
+The web console starts only on the first browser request, to save CPU time. After an upgrade, the old daemon and
+resource hosts keep working until their successors have taken over (decision 0194).
 
-After an upgrade, the previous daemon and hosts keep working until their successors have taken over (decision 0194). The
-sentinel imports this module, so it uses only the standard library.
+Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations
@@ -48,10 +47,10 @@ HANG_LOG_PREFIX: Final = "the daemon has not responded"
 
 
 class ProcessSupervisor:
-    """Starts, monitors, replaces and stops the sentinel's child processes.
+    """Starts, monitors, replaces and stops the processes of a node.
 
-    `options` are the settings of node.toml. `guard` is the name of the address guard's tables, or "". `send` sends a
-    message to the daemon.
+    `options` are the settings of node.toml. `guard` is the name of the nftables tables that block virtual IPs, or "".
+    `send` sends a message to the daemon.
     """
 
     def __init__(
@@ -101,7 +100,7 @@ class ProcessSupervisor:
         return None if self.cannot_suspend else groups.resources
 
     def start(self, now: float) -> None:
-        """Start the shared resource host and the daemon, and create the console's directory."""
+        """Start the daemon and the shared resource host (which runs resources). Create the console's directory."""
         self.run_host("shared", now)
         self.children.keep_running(DAEMON_PROCESS_NAME, DAEMON_ARGV, now, essential=True)
         if self._has_console:
@@ -115,7 +114,7 @@ class ProcessSupervisor:
             self.children.keep_running(CONSOLE_PROCESS_NAME, python_module_argv("quorate.web.server", *sockets), now)
 
     def run_host(self, name: str, now: float) -> None:
-        """Keep a resource host with this name running."""
+        """Keep the resource host (a process that runs resources) with this name running."""
         self.children.keep_running(f"{HOST_PROCESS_PREFIX}{name}", self._host_argv(name), now)
 
     def _host_argv(self, name: str) -> tuple[str, ...]:
@@ -157,7 +156,7 @@ class ProcessSupervisor:
     # ---------------------------------------------------------------- upgrades
 
     def become_stand_in(self) -> None:
-        """Stop reaping and restarting processes: this is the fork that acts as the sentinel during a re-exec."""
+        """Stop reaping and restarting processes. Call this in the fork that stands in for its parent in a re-exec."""
         self.is_stand_in = True
         for child in self.children.table.values():
             if child.pidfd >= 0:
@@ -188,9 +187,9 @@ class ProcessSupervisor:
         self.report()
 
     def _replace_hosts(self, now: float) -> None:
-        """Start a resource host of the new release. The old ones are renamed and keep their resources.
+        """Start a resource host (a process that runs resources) of the new release, and rename the old ones.
 
-        The daemon has just connected, so it knows no resource host yet. It stops an old one once nothing runs there.
+        The old hosts keep their resources. The daemon stops each of them once it runs no resource.
         """
         directory = self._file_paths.hosts
         for child, pid in self.children.running().items():
@@ -210,7 +209,7 @@ class ProcessSupervisor:
         self.run_host("shared", now)
 
     def host_of(self, process: int) -> str:
-        """Return the name of the resource host with this PID, or ""."""
+        """Return the name of the resource host (a process that runs resources) with this PID, or ""."""
         names = (name for name, pid in self.children.running().items() if pid == process)
         return next(
             (name.removeprefix(HOST_PROCESS_PREFIX) for name in names if name.startswith(HOST_PROCESS_PREFIX)), ""
@@ -226,10 +225,10 @@ class ProcessSupervisor:
         self.report()
 
     def _may_start(self, name: str) -> bool:
-        """Return True if a process may start.
+        """Return True if the process `name` may start now.
 
-        A resource host may start only when all programs and addresses of its predecessor are gone. The daemon relies on
-        this: if a resource host has died, so have its resources.
+        A resource host (a process that runs resources) must wait until its predecessor's programs and addresses are
+        gone. The daemon assumes that the resources of a dead host have stopped.
         """
         if self.is_stand_in:
             return False

@@ -1,8 +1,8 @@
-"""Report to the daemon which paths to other nodes work.
+"""Tell the daemon which network paths to other nodes work.
 
-A report is sent immediately when a path is lost or recovers, otherwise every second. The sentinel also logs each such
-change; the line for a lost path lists its last heartbeats (behaviours 02 §4.1, rule 3). The sentinel imports this
-module, so it uses only the standard library.
+A report is sent every second, and immediately when a path fails or recovers. Each such change is also logged
+(behaviours 02 §4.1, rule 3). Uses only the standard library, because the sentinel (the node's supervisor process)
+imports this module.
 """
 
 from __future__ import annotations

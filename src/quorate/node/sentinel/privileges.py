@@ -1,10 +1,9 @@
-"""Drop the privileges that a child of the sentinel does not need (decision 0152).
+"""Drop the privileges that a node's child process does not need, between fork and exec (decision 0152).
 
-This code runs in the child, between fork and exec. The kernel may refuse, for example in a container. The process then
-keeps the privilege, and its log names the effect.
+If the kernel refuses, as in some containers, the child keeps the privilege and logs that. Only the console then fails.
 
-An etcd process gets a mount namespace with a new, nearly empty root, so it never keeps a resource's file system busy
-during a move. The sentinel imports this module, so it uses only the standard library.
+etcd also gets a mount namespace with a nearly empty root, so that it never keeps a resource's file system busy. Uses
+only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations
@@ -70,7 +69,7 @@ class PrivilegeDropper:
             log(f"process {child.name} has more rights than it needs: {'; '.join(refused)}")
 
     def _confine_console(self) -> None:
-        """Limit the memory and drop root. Raises OSError: the console must not run without these limits."""
+        """Limit the web console's memory and drop root. Raises OSError, so that the console never runs unconfined."""
         user_id, group_id = console_ids()
         limit = min(one for one in (CONSOLE_MEMORY_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0)
         resource.setrlimit(resource.RLIMIT_DATA, (limit, limit))

@@ -1,9 +1,8 @@
-"""Start, monitor, restart and stop the sentinel's child processes (design §2).
+"""Start, monitor, restart and stop the children of the sentinel, the node's supervisor process (design §2).
 
-All processes of a node are children of the sentinel. If the sentinel exits, the kernel kills them (parent-death
-signal). Each child writes to its own log file, and is monitored through a pidfd. A child that exits by itself is
-restarted: immediately the first time, then with exponential backoff. The sentinel imports this module, so it uses only
-the standard library.
+If the sentinel exits, the kernel kills its children (parent-death signal). Each child has its own log file. A child
+that exits by itself is restarted: immediately the first time, then with exponential backoff. This module uses only the
+standard library.
 """
 
 from __future__ import annotations

@@ -1,11 +1,10 @@
-"""The sentinel process: its loop waits for input and executes what `node.sentinel.loop` decides (design §2).
+"""The sentinel: the node's supervisor process, which sends heartbeats and enforces the lease (design §2).
 
-Each step reads the messages that have arrived, checks the timers, and executes the decisions. When the lease expires,
-the sentinel freezes or kills all programs of resources and removes their addresses, even if the daemon or the resource
-hosts hang.
+Its event loop executes what `node.sentinel.loop` decides. When the lease expires, the sentinel freezes or kills the
+resources' programs and removes their IP addresses, even if the node's other processes hang.
 
-The sentinel is small on purpose: it uses plain dataclasses and the standard library. Its memory is never swapped out,
-and it has real-time priority if the machine allows that.
+The sentinel is deliberately small and uses only the standard library. Its memory is locked, and it has real-time
+priority if the machine allows that.
 """
 
 from __future__ import annotations
@@ -86,9 +85,9 @@ class Sentinel:
     def __init__(
         self, file_paths: FilePaths, options: dict[str, object], lock: int, previous: HandOverState | None = None
     ) -> None:
-        """`lock` is the lock file's descriptor. `previous` is the state from before a re-exec.
+        """`lock` is the lock file's descriptor. `previous` is the state from before a re-exec, or None.
 
-        Without `previous`, first terminate all resources that an earlier sentinel has left.
+        On a fresh start (`previous` is None), first terminate all resources that the node's last run has left.
         """
         self.file_paths = file_paths
         self.done = False
@@ -197,7 +196,7 @@ class Sentinel:
         archived."""
 
     def start(self) -> None:
-        """Open the sockets, and start the shared resource host and the daemon."""
+        """Open the sockets, and start the daemon and the shared resource host (the process that runs resources)."""
         previous = self._previous
         self._handles_server.listen(self.file_paths.handles_socket, previous.hosts if previous else ())
         reader, writer = socket.socketpair()
@@ -447,8 +446,7 @@ class Sentinel:
     def _limit_suspension(self) -> None:
         """Decide whether an expired lease may freeze groups instead of killing them.
 
-        The fork that acts as the sentinel during a re-exec must not freeze: its death would not kill the resource
-        hosts.
+        The temporary fork during a re-exec must not freeze groups: if it died, the kernel would not kill them.
         """
         known = self._settings.get(SuspendLimits)
         if (

@@ -1,6 +1,6 @@
-"""Read what the sentinel must know about its cluster before the daemon connects.
+"""Read the cluster's timings and node addresses from disk, so that heartbeats can start before the daemon.
 
-The sentinel imports this module, so it uses only the standard library.
+Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

@@ -1,14 +1,12 @@
-"""Arm the watchdog after the node's admission, feed it while the node is safe, and disarm it on shutdown.
+"""Arm the watchdog when the node joins the cluster, feed it while the node is safe, and disarm it on shutdown.
 
-The node is safe if its lease is valid, or if all its resources are certainly frozen or terminated. If the sentinel
-hangs, or resources keep running without a lease, nothing feeds the watchdog. It then resets the machine after its
-timeout (design §4 rule 7, decision 0066).
+The node is safe if its lease is valid, or if all its resources are frozen or terminated. Otherwise, or if the sentinel
+(the node's supervisor process) hangs, the watchdog resets the machine (design §4 rule 7, decision 0066).
 
-The watchdog is never armed before admission. The cluster does not admit a node that is reset repeatedly, so such a
-node's watchdog stays disarmed.
+The cluster does not admit a node that keeps being reset, so arming only after the join prevents a reboot loop.
 
-If a sentinel is killed, the watchdog stays armed. The next sentinel finds a marker file, terminates all leftover
-resources, and then disarms it. The sentinel imports this module, so it uses only the standard library.
+If the sentinel is killed, the watchdog stays armed. The next sentinel terminates all leftover resources, and then
+disarms the watchdog. This module uses only the standard library.
 """
 
 from __future__ import annotations
@@ -40,9 +38,9 @@ class WatchdogFeeder:
         self._fed_at = 0.0
 
     def take_over(self) -> None:
-        """Disarm a watchdog that a previous sentinel left armed, or log that it may have reset the machine.
+        """Disarm the watchdog if the node's previous run left it armed. After a reboot, only log a possible reset.
 
-        Call this only after all resources from the node's previous run are terminated.
+        Call this only after all resources from the previous run are terminated.
         """
         try:
             left = json.loads(self._marker.read_text())
@@ -62,7 +60,7 @@ class WatchdogFeeder:
         self._marker.unlink(missing_ok=True)
 
     def arm(self) -> None:
-        """Arm the watchdog after this node's admission. A failure is logged once."""
+        """Arm the watchdog. Call this once the node has joined the cluster. A failure is logged once."""
         if self._path is None or self._device is not None or self._refused:
             return
         try:

@@ -1,1 +1,1 @@
-"""The program that every release starts by this name before an upgrade or a downgrade. So it cannot move."""
+"""The pre-upgrade check, `trial_start`. Other releases run it by its module path, so do not rename this package."""

@@ -1,7 +1,7 @@
-"""Prove that this release can run this machine's node, without affecting the running node (decision 0194).
+"""Dry-run this release before an upgrade, without affecting the running node (decision 0194).
 
-The running release starts this program before an upgrade. It imports all code of a node, reads the node's files, and
-prints its release. If it fails, the node keeps its current release.
+The running release starts this program, which imports the new code, reads the node's files, and prints the new version.
+If the program fails, the upgrade is cancelled.
 """
 
 from __future__ import annotations

@@ -130,7 +130,7 @@ def _first_user() -> UserCertificate:
 def _save_administrator(
     ca: str, administrator: pki.CertificateAndKey, cluster: str, node: NodeSpec
 ) -> tuple[Problem, ...]:
-    """Save a client context for remote administration. Root on a node does not need one."""
+    """Save the first administrator's certificate and key as a client context, for remote administration."""
     profile = ClientContext(
         cluster=cluster,
         servers=(node.public_key,),

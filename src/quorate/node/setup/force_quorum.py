@@ -1,15 +1,13 @@
 """Force quorum: make one node's data the cluster's data after all other voters are lost (behaviours 02 §8.9).
 
-The node must be stopped. The command starts its etcd member together with *temporary members*: empty members with the
-identity and address of lost ones. This machine uses those addresses until the command exits.
+The node must be stopped. Its etcd member is started together with empty *temporary members*, which use the identities
+and addresses of lost members. The empty members vote for the local one, which becomes leader with its whole log. Then
+every lost voter is permanently removed. A lost node that returns archives its data and rejoins.
 
-A member with an empty log votes for any other. So this node's member becomes the leader with its whole log, and no
-entry that it has accepted is dropped. etcd's own `--force-new-cluster` drops entries that are not known to be
-committed: it lost the last acknowledged write in 8 of 8 runs.
+etcd's `--force-new-cluster` is not used, because it drops log entries that are not known to be committed. In tests, it
+lost the last acknowledged write in 8 of 8 runs.
 
-Then every lost voter is permanently removed from etcd. A lost node that returns archives its data and rejoins.
-
-A node that has given up its vote cannot be elected. It gets a new member with a copy of its data file (decision 0279).
+A node that is no longer a voter cannot be elected. It gets a new member with a copy of its data file (decision 0279).
 """
 
 from __future__ import annotations
@@ -127,7 +125,7 @@ def _prepare_start(file_paths: FilePaths, plan: ForceQuorumPlan, view: ClusterVi
 
 
 async def _claim_witness_record(file_paths: FilePaths, plan: ForceQuorumPlan, report: ProgressCallback) -> None:
-    """Claim the light witness unconditionally for this node, so that a lost node cannot start alone."""
+    """Make the file or object-store witness name this node, so that a lost node cannot start alone."""
     spec = plan.saved_cluster.quorum
     kind = light_witness_kind(spec)
     assert kind is not None
@@ -314,10 +312,10 @@ async def _remove_other_members(etcd_client: EtcdClient, plan: ForceQuorumPlan, 
 
 
 async def _record_result(etcd_client: EtcdClient, plan: ForceQuorumPlan, *, author: str, at: str) -> ClusterView:
-    """Record the forced quorum in the store, and return the store's new content.
+    """Record the forced quorum in etcd, and return the new cluster state.
 
-    The lost nodes are marked down on the administrator's confirmation. The new coordinator epoch is higher than any
-    that they can have seen.
+    The lost nodes are marked down, as the administrator has confirmed. The coordinator's epoch (its election term) is
+    raised above any that the lost nodes can have seen.
     """
     at_s = datetime.fromisoformat(at).timestamp()
     etcd = EtcdStore(etcd_client, generation=plan.identity.store_generation)

@@ -1,7 +1,7 @@
 """Check whether quorum can be forced on this node, and plan the steps (behaviours 02 §8.9). Nothing is changed.
 
-This process holds the sentinel's lock from the first check until it exits. Otherwise systemd could start the node while
-the administrator reads the prompt, or while quorum is being forced.
+The calling process holds the node's lock file from the first check until it exits. Otherwise systemd could start the
+node while the administrator reads the prompt, or while quorum is being forced.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class ForceQuorumPlan(LocalValue):
 def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> ForceQuorumPlan:
     """Return the plan for a forced quorum. Raises Refused with all reasons why quorum cannot be forced.
 
-    Nothing is changed, but this process takes the sentinel's lock, so the node cannot start until it exits.
+    Nothing is changed, but the node's lock file is taken, so the node cannot start until this process exits.
     """
     identity = load_identity(file_paths)
     if identity is None:
@@ -102,7 +102,7 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> ForceQuorum
 
 
 def _find_seed_directory(data: Path, own: NodeSpec) -> Path | None:
-    """Return the newest complete etcd data of a node that has given up its vote, or whose WAL is incomplete."""
+    """Return the data directory from which to build a new etcd member, or None if the existing one can be used."""
     if own.votes or not own.weight:
         return data if has_mismatched_wal(data) else None
     directories = [*archived_directories(data), *(() if learner_marker_path(data).exists() else (data,))]

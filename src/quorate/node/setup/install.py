@@ -52,7 +52,7 @@ class NodeInstallation(LocalValue):
 def machine_problems(file_paths: FilePaths) -> list[Problem]:
     """Return the problems that prevent this machine from becoming a node, or an empty list.
 
-    It must not be a node already, its state directory must be empty, and its etcd must not be prone to data loss.
+    The machine must not be a node already, and must have an empty state directory and a supported etcd version.
     """
     try:
         identity = load_identity(file_paths)

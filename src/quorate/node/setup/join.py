@@ -1,8 +1,7 @@
 """Join an existing cluster with a single-use token (`node join`).
 
-`control.nodes.join` checks the request in the cluster. This machine keeps its new key in a separate directory until the
-cluster has responded. If the response is lost, the user repeats the command and the machine sends the same key. The
-cluster recognizes it and assigns the same node number again.
+This machine saves its new private key until the cluster has responded. If the response is lost, the user can repeat the
+command: the cluster (`control.nodes.join`) recognizes the key and assigns the same node number again.
 """
 
 from __future__ import annotations

@@ -79,7 +79,7 @@ def join_as_witness(
 
 
 def _response_problems(response: WitnessJoinResponse) -> list[Problem]:
-    """Validate the join response: the cluster ID becomes a directory name, and the cluster name is logged."""
+    """Validate the cluster's ID and name in the join response, because they are used in paths and logs."""
     good = _CLUSTER_ID.fullmatch(response.cluster_id) and response.profile in PROFILES
     if good and not name_problems(response.cluster_name, "cluster_name"):
         return []

@@ -1,11 +1,9 @@
-"""Record and send alerts while this node is the coordinator (decision 0195).
+"""Record and send alerts while this node is the coordinator, the cluster's elected leader (decision 0195).
 
-`core.alerts.cluster_alerts` decides what is an alert and who gets it. A message is sent after its alert was recorded,
-and the result is then added to the record. If this node is lost in between, the next coordinator sends the message
-again.
+`core.alerts.cluster_alerts` decides what is an alert and who gets it. An alert is first recorded in etcd, then sent,
+and then marked as delivered. If this node fails in between, the next coordinator sends the alert again.
 
-Each receiver gets its messages in order, and independently of the others. Nothing else in the daemon waits for this
-module.
+Each receiver gets its messages in order, and a slow receiver does not delay the others.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Record the downtime of groups, on the coordinator (decision 0188).
+"""Record the downtime of groups in etcd (decision 0188).
 
-Every node tracks the interruptions, but only the coordinator writes them. All writes are guarded by the coordinator's
-record, so it needs to read the records only once, and again after a failed write.
+Every node tracks outages, but only the coordinator (the cluster's elected leader) writes them. As the only writer, it
+caches the records, and reads them again only after a failed write.
 """
 
 from __future__ import annotations

@@ -1,13 +1,12 @@
-"""Take scheduled backups on the coordinator (decision 0074).
+"""Take scheduled backups while this node is the coordinator, the cluster's elected leader (decision 0074).
 
 `core.housekeeping.backup_schedule` decides when a backup is due, and `control.backup` decides what it contains.
 
-One record in the store has the result of the latest scheduled backup. Its write is guarded by the previous result and
-by the coordinator's record, so if two nodes both believe that they coordinate, only one writes it. The file is written
-first, so a recorded backup always names a complete file.
+The backup file is written first, so a recorded backup is always complete. The result is then recorded in etcd by
+compare-and-swap, so that a former coordinator cannot overwrite it.
 
-A full store accepts no record. The coordinator then remembers the result and retries the write. Otherwise it would take
-a new backup at every check, and so delete all older ones.
+If etcd is full, the result is kept in memory and its write is retried. Otherwise every check would take a new backup,
+and these would push out all older ones.
 """
 
 from __future__ import annotations

@@ -1,11 +1,9 @@
-"""Store the content of checkpoints in the cluster database (decision 0076).
+"""Store checkpoints (copies of a resource's files that follow it on failover) in etcd (decision 0076).
 
-Content that fits into one chunk is written in one transaction with the checkpoint's record. Larger content is written
-chunk by chunk to the unused one of the checkpoint's two slots, and the record that names the valid slot is written
-last. So a reader gets either the complete previous content or the complete new content.
+Small content is written in one transaction. Larger content is written in chunks to the unused one of two slots, and the
+record that names the valid slot is written last. So a reader always gets one complete version.
 
-Every write is guarded by the owner's membership, the group's assignment, and the resource's spec. So no checkpoint is
-saved by a node that has lost the group, or for a deleted resource.
+A write fails if this node has left the cluster or lost the resource's group, or if the resource was changed or deleted.
 """
 
 from __future__ import annotations
@@ -91,10 +89,10 @@ class CheckpointWriter:
         wanted: CheckpointState,
         content: bytes,
     ) -> Versioned[CheckpointState] | None:
-        """Write `content` to the store as a resource's checkpoint, and return the new metadata record.
+        """Write `content` to etcd as a resource's checkpoint (its saved files), and return the new metadata record.
 
-        `wanted` supplies its digest, time and node. Return None if another node has changed the record, or if this node
-        no longer owns the group. Raises StoreError.
+        `wanted` supplies the record's digest, time and node. Return None if the stored record is no longer `previous`,
+        or if this node no longer owns the resource's group. Raises StoreError.
         """
         guards = group_ownership_guards(self._view, self._node, resource)
         if guards is None:

@@ -1,15 +1,13 @@
-"""Save checkpoints while a resource is online, and restore them before it comes online (decision 0076).
+"""Save and restore checkpoints: copies in etcd of a resource's files, which follow it on failover (decision 0076).
 
-`CheckpointTask` runs on the resource's owner, and has three duties:
+`CheckpointTask` runs on the node that owns the resource:
 
-- While a resource is online, its file trees are checked every `CHECK_INTERVAL_S`, and saved if they have changed.
-- Before a resource comes online, the command to its host waits until every file tree is restored. `is_command_valid`
-  rechecks the command just before it is sent, so none is sent after the assignment, lease or incarnation has ended.
-  While it waits, the group counts as coming online, so nothing takes it for stopped. If a resource restarts on the same
-  node and its last changes could not be saved, nothing is restored: the local files are the newest.
-- After a resource has stopped, its file trees are saved once more, to include what it wrote while going offline. The
-  host's report of the stop is delayed for at most `FINAL_SAVE_TIMEOUT_S`. Meanwhile the resource counts as running, so
-  it does not start on another node yet.
+- While the resource is online, its files are checked every `CHECK_INTERVAL_S`, and saved if they have changed.
+- Before the resource starts, its files are restored. The group counts as starting meanwhile. The start command is then
+  sent only if this node still has the group and its lease. On a restart on the same node, local files with unsaved
+  changes are kept.
+- After the resource has stopped, its files are saved once more. The stop is reported only after that save, or after
+  `FINAL_SAVE_TIMEOUT_S`, so that no other node starts the resource too early.
 
 Files are read and written in threads. A hung disk affects only the resources with checkpoints on it.
 """
@@ -63,11 +61,10 @@ class _WatchedTree(MutableState):
 
 
 class CheckpointTask:
-    """Saves and restores the checkpoints of the resources on this node.
+    """Saves the checkpoint files of this node's resources to etcd, and restores them before a resource starts.
 
-    `online` returns the resources that are online on this node. `is_command_valid` returns True if a command to bring a
-    resource online may be sent now. `send_command` sends such a command to the resource's host. `on_not_sent` reports
-    that such a command was not sent, and why.
+    `online` returns the resources that are online here. `is_command_valid` returns True if a start command may still be
+    sent. `send_command` sends a start command. `on_not_sent` is told when one was dropped, and why.
     """
 
     def __init__(

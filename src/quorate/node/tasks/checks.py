@@ -31,7 +31,7 @@ class NodeCheckTask:
         """The evaluators of the running checks, each with an event that triggers an early run."""
 
     def on_change(self, batch: WatchBatch | None) -> None:
-        """Handle a store change. `batch` is None if everything may have changed."""
+        """Recheck the health check configuration after a store change. `batch` is None after a full reload."""
         self._wake.on_change(batch)
         for evaluator, triggered in self._evaluators.items():
             if evaluator.needs_recheck():

@@ -1,7 +1,6 @@
-"""Keep the certificate of the cluster's virtual IP up to date, and use it on this node (decision 0174).
+"""Keep the TLS certificate of the cluster's virtual IP up to date, and install it on this node (decision 0174).
 
-The coordinator issues the certificate. Every node writes it and its private key to two files, and listens on the
-address.
+The coordinator (the elected leader node) issues the certificate. Every node writes it and its key to local files.
 """
 
 from __future__ import annotations

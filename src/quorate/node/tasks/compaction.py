@@ -1,10 +1,10 @@
-"""Keep the store small: compact old history, defragment, and report alarms (design §3).
+"""Keep etcd small: compact old history, defragment, and report alarms (design §3).
 
-Only the coordinator compacts, and only history older than `HISTORY_RETENTION_S`. So a broken watch can resume from its
-revision for `HISTORY_RETENTION_S`. After that, the node must read the whole store again.
+The coordinator (the elected leader node) compacts history older than `HISTORY_RETENTION_S`. A node whose watch was
+interrupted for longer must read all keys again.
 
-Each node defragments its own etcd member, which does not respond meanwhile. So the nodes take turns by minute, and
-etcd's leader is skipped. A full store accepts no writes, so in that case every node defragments immediately.
+Each node defragments its own etcd member, which does not respond meanwhile. So the nodes take turns, one per minute,
+and etcd's leader is skipped. If etcd is out of space, all nodes defragment immediately.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Record which resource uses which disk, so that no disk is mounted by two resources (decision 0219).
 
-A resource claims the UUIDs of its disks before each start. It keeps them until it claims others or is deleted, because
-a resource that is shown as offline may still write on an unreachable node. All claims are one record, so only one of
-two resources that start concurrently gets a disk.
+A resource claims the UUIDs of its disks before each start. A stop does not release them, because a resource shown as
+offline may still be writing on an unreachable node. Only a new claim or the resource's deletion does. All claims share
+one etcd key, so two concurrent starts cannot both get a disk.
 """
 
 from __future__ import annotations
@@ -89,7 +89,7 @@ async def _read_claims(store: Store) -> tuple[dict[str, str], Guard]:
 
 
 async def _names(store: Store, users: Mapping[str, str], name_of: Callable[[ResourceSpec], str]) -> dict[str, str]:
-    """Map the IDs of the resources in `users` that still exist to their names. Bypasses the cache, which can lag."""
+    """Map the resource IDs in `users` to names, omitting deleted resources. Reads etcd, because the cache can lag."""
     names = {}
     for user in set(users.values()):
         key = keys.SPEC_RESOURCE + user

@@ -1,6 +1,6 @@
-"""Find the disks of this node that are nearly full, so that the cluster can warn while that is still harmless.
+"""Find the disks of this node that are nearly full, so that the cluster can warn before they fill up.
 
-`node.etcd.member_health` reports them to the cluster.
+`node.etcd.member_health` reports these disks to the cluster.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ def find_nearly_full_disks(
 
 
 def _percent(used: int, free: int, enough: int) -> int:
-    """Return the percentage used, or 0 if enough is free. btrfs does not count its inodes."""
+    """Return the percentage used, or 0 if `free` is at least `enough`, or if nothing is used (btrfs inodes)."""
     return math.ceil(100 * used / (used + free)) if used and free < enough else 0
 
 
@@ -112,7 +112,7 @@ class DiskSpaceTask:
     async def _check_directories(
         self, directories: tuple[Path, ...], resource: str, enough_bytes: int
     ) -> list[NearlyFullDisk]:
-        """If a disk hangs, it blocks only one thread, and its previous result is returned."""
+        """Return the nearly full disks that contain `directories`. If a disk hangs, return the previous result."""
         before = [disk for disk in self.full if disk.resource == resource and Path(disk.directory) in directories]
         work = self._work.setdefault(directories, DiskExecutor(str(directories[0]), DISK_TIMEOUT_S))
         try:

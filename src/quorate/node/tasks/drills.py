@@ -1,8 +1,8 @@
-"""Run failover drills on the coordinator, and inject the failures that target this node (decision 0189).
+"""Run failover drills, which test the cluster with a deliberate failure (decision 0189).
 
-The coordinator checks that a drill is safe, starts it, monitors the cluster, and records the result. If it is lost
-during a drill, the next coordinator resumes from the drill's record in the store. The target node marks that record
-before it injects the failure, so it never injects the same failure twice.
+The coordinator (the elected leader node) checks that a drill is safe, starts it, and records the result. The drill's
+state is in etcd, so a new coordinator can resume it. The target node records the failure as injected before it injects
+it, so that this never happens twice.
 """
 
 from __future__ import annotations
@@ -59,9 +59,9 @@ class DrillTask:
                 log.retry("drill", detail=f"the drill cannot be recorded now: {problem}")
 
     async def step(self) -> None:
-        """Inject a failure if a running drill targets this node. On the coordinator, also advance the drill.
+        """Inject a failure if a running drill targets this node. Raises StoreError.
 
-        Advancing means scheduling, starting or finishing it. Raises StoreError.
+        On the coordinator (the elected leader node), also schedule, start or finish a drill if that is due.
         """
         drill = active_drill(self._view)
         if drill is not None and drill.state == "running" and drill.node == self._context.node:

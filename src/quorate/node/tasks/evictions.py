@@ -1,7 +1,6 @@
-"""Remove evicted nodes from the store, on the coordinator. `core.membership.eviction_steps` decides each step.
+"""Remove evicted nodes' records and leftover etcd members, on the coordinator (the elected leader node).
 
-This module also removes etcd members that no longer belong to a node. `node.etcd.voters` removes an evicted node's
-vote. While no node is evicted, this module sends no requests to the store.
+`core.membership.eviction_steps` decides each step, and `node.etcd.voters` removes an evicted node's vote.
 """
 
 from __future__ import annotations

@@ -1,11 +1,10 @@
-"""Call fence agents for suspected nodes, and record that these nodes are off (decision 0061).
+"""Power off unresponsive nodes with fence agents, and record that they are off (decision 0061).
 
-`core.fencing` decides which nodes to fence. Meanwhile `core.authority.failure_detection` waits until the node's lease
-has certainly expired (rule 7). A suspected node is declared down when there is proof that it is off, or when that wait
-is over.
+`core.fencing` decides which nodes to fence. An unresponsive node is declared down when fencing succeeds or when its
+lease has certainly expired, whichever comes first (`core.authority.failure_detection`, rule 7).
 
-Before each call of a fence agent, the suspicion is read from the store again, so a node that came back is left alone.
-If the store cannot be read, no node is fenced. Nothing else in the daemon waits for this module.
+Before each call of a fence agent, the node's state is read from etcd again, so a node that came back is left alone. If
+etcd cannot be read, no node is fenced.
 """
 
 from __future__ import annotations
@@ -101,7 +100,7 @@ class FencingTask:
         return any(one.peer == peer and not (one.up or one.silent) for one in self._context.heard())
 
     def _has_restarted(self, target: FenceTarget) -> bool:
-        """Return True if the node sends heartbeats with a new incarnation, as after a cluster-wide power outage."""
+        """Return True if the target node's heartbeats show that it has restarted since it was suspected."""
         return any(
             one.peer.node == target.node and one.peer.incarnation != target.incarnation and not one.silent
             for one in self._context.heard()
@@ -149,9 +148,9 @@ class FencingTask:
         return True
 
     async def _must_still_be_fenced(self, target: FenceTarget) -> bool:
-        """Return True if the target's membership record in etcd is unchanged, so that fencing is still justified.
+        """Return True if etcd confirms that the target node must still be fenced.
 
-        The cache is not enough: after a stall it is stale, and this node could fence one that came back long ago.
+        The cache is not used: after a stall, it could still list a node as suspected that came back long ago.
         """
         key = keys.member_key(target.node)
         try:

@@ -1,10 +1,9 @@
-"""Serve the key-value data that supervised programs, resource types and OCF agents keep in the store.
+"""Serve the key-value data that supervised programs, resource types and OCF agents keep in etcd.
 
-Every write is guarded by the owner's membership and the group's assignment. So a node that has lost the group can never
-write a key, however late its write arrives. The one exception is a standby's agent: it can write its own node's
-attributes, guarded by that node's membership.
+A write succeeds only while this node is a cluster member and owns the group, however late the write arrives. The one
+exception is an OCF agent that runs a standby: it can write its own node's attributes without owning the group.
 
-Each of the three kinds of writer has separate size and rate limits.
+Programs, resource types and agents have separate size and rate limits.
 """
 
 from __future__ import annotations

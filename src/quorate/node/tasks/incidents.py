@@ -1,11 +1,8 @@
-"""Track incidents and planned moves on every node, and write their records on the coordinator (promise 5).
+"""Track incidents (failures and the recovery from them) and planned moves, and record them in etcd (promise 5).
 
-`core.incidents` decides what an incident is. Every node watches the same store, so each finds the same incidents with
-the same IDs. Whichever node is the coordinator when an incident ends records it. If that node is lost before the write,
-the next coordinator knows the same incident and records it.
-
-Each incident is recorded only once, because the write fails if its key exists. Planned moves are recorded in the same
-way (`core.incidents.planned_moves`). Nothing else in the daemon waits for this module.
+Every node tracks them with `core.incidents` and derives the same IDs, but only the coordinator (the elected leader
+node) writes them. So if the coordinator fails, its successor can still record an incident. No incident is recorded
+twice, because the write fails if its key exists.
 """
 
 from __future__ import annotations
@@ -95,7 +92,7 @@ class IncidentTask:
                 self._context.measurements.moves += moves.total - previous
 
     async def _write_record(self, key: str, made: V, known: Versioned[V] | None, surplus: list[str]) -> bool:
-        """On the coordinator, replace the record `known` and delete the `surplus` keys. Return True on success."""
+        """Replace the record `known` with `made`, and delete the `surplus` keys. Return True on success."""
         coordinator = self._view.authority.coordinator
         if coordinator is None or not self._context.leads():
             return False

@@ -1,7 +1,7 @@
-"""Send an alert from this node if the cluster cannot record one (decision 0275).
+"""Send an alert directly from this node if the cluster cannot record alerts (decision 0275).
 
-`core.alerts.local_alerts` makes the decisions. A failed disk can be the cause of the alert. So files are accessed only
-between rounds, with a short timeout, and messages use only what is in memory.
+`core.alerts.local_alerts` decides when. A failed disk may be the cause, so sending uses only data in memory. Files are
+read and written separately, with a short timeout.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ _FILE_ERRORS: Final = (OSError, DiskNotResponding, CorruptData)
 class LocalAlertTask:
     """Sends the alert `node_cannot_report` directly from this node when the cluster cannot record alerts.
 
-    `causes` returns the problems that may explain the outage, the likeliest first. `started_s` is the sentinel's start
+    `causes` returns the problems that may explain the outage, the likeliest first. `started_s` is the node's start
     time, in seconds since boot.
     """
 
@@ -69,10 +69,7 @@ class LocalAlertTask:
         self._sending = dict[str, asyncio.Task[None]]()
 
     async def run(self) -> None:
-        """Check periodically whether the coordinator can record alerts, and send a local alert if not.
-
-        Never returns.
-        """
+        """Periodically check whether the cluster can record alerts, and send one directly if not. Never returns."""
         await self.load()
         async with asyncio.TaskGroup() as deliveries:
             while True:
@@ -179,10 +176,7 @@ class LocalAlertTask:
                 self._on_disk = state
 
     def _read_snapshot(self) -> None:
-        """Load the alert receivers from the store snapshot.
-
-        Sets the attribute directly, as it may outlast its timeout.
-        """
+        """Load the alert receivers from the etcd snapshot on disk. The result is kept even if the caller times out."""
         snapshot, found = read_store_snapshot(self._paths.store_snapshot), list[AlertReceiver]()
         if snapshot is None or snapshot.manifest.cluster_id != self._context.identity.cluster_id:
             log.warning("alert", detail="nobody is told: this node has no usable snapshot of the cluster database")

@@ -1,6 +1,6 @@
-"""Send heartbeats to external monitors while this node is the coordinator (`--alive-every`, decision 0275).
+"""Send heartbeats to external monitors (dead man's switches) from the coordinator (`--alive-every`, decision 0275).
 
-Each heartbeat follows a write, because a full store still serves reads.
+A heartbeat is sent only after a test write to etcd succeeds. A read would succeed even if etcd were out of space.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""Report this node's network interfaces and, as coordinator, record the cluster's networks.
+"""Report this node's network interfaces to etcd. The coordinator (leader node) also records the cluster's networks.
 
-The kernel reports every change of an interface or address (netlink multicast). If this node's interfaces or addresses
-differ from its status in the store, a new status is written. The write is guarded: this incarnation must be up or
-requesting admission (design §4 rule 14). A burst of changes causes only one write.
+Changes of interfaces and addresses arrive through netlink, and a burst of them causes only one write. The write
+succeeds only while this node is a cluster member or is asking to join (design §4 rule 14).
 """
 
 from __future__ import annotations
@@ -123,11 +122,10 @@ class NetworkTask:
         return await self._record(discover_networks(view)) if context.leads() else True
 
     def _membership_guards(self) -> tuple[Guard, ...]:
-        """Return the guards that this node is up or requesting admission; empty if it is neither.
+        """Return etcd guards that hold while this node is up or is asking to join; empty if it is neither.
 
-        A joining node reports its addresses too: a machine that was stopped may have new ones, without which no
-        heartbeat would reach it. It does so only if the store lists it as down. Otherwise a cloned machine could
-        receive the heartbeats meant for the original.
+        A joining node must be able to report new addresses, or no heartbeat would reach it. It gets no guards while
+        etcd still lists it as up, because it could be a clone that would divert the original's heartbeats.
         """
         context, authority = self._context, self._context.view.authority
         me, join = authority.members.get(context.node), authority.joins.get(context.node)

@@ -1,8 +1,8 @@
-"""Check the other nodes for problems that the store does not show, so that the status can report them.
+"""Check the other nodes for conditions that the records in etcd do not show. The cluster status reports them:
 
-- A node that is not admitted may have a working etcd member. It then counts as a voter that is up.
-- Two nodes that do not hear each other are reported only if that persists (`core.network.blocked_heartbeats`).
-- A firewall may separate a voter from the store: its heartbeats arrive, but its etcd member does not respond.
+- A node has not been admitted to the cluster, but its etcd member works and so counts toward quorum.
+- Two nodes persistently miss each other's heartbeats (`core.network.blocked_heartbeats`).
+- A voter's heartbeats arrive, but its etcd member does not respond, for example because of a firewall.
 """
 
 from __future__ import annotations

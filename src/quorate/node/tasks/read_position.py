@@ -1,8 +1,7 @@
-"""Persist how far this node has read the store, to detect a rollback of the store after a power loss.
+"""Persist the last etcd revision that this node has read, to detect a rollback of etcd after a power loss.
 
-The store snapshot on this node's disk may be some seconds old (`node.tasks.store_snapshot`). The read position is only
-three numbers, and is written within half a second. So its file's mtime also tells a forced quorum how old this node's
-data is.
+The file is written within half a second of a change, sooner than the full snapshot (`node.tasks.store_snapshot`). When
+quorum is forced, the file's mtime also shows how old this node's data is.
 """
 
 from __future__ import annotations
@@ -30,11 +29,11 @@ class ReadPosition(Value, frozen=True, kw_only=True):
     """The store revision of the last cluster formation (cold start) that this node has read, or 0."""
 
     def is_contained_in(self, generation: int, revision: int, formed: int) -> bool:
-        """Return True if a store contains all changes up to this read position, so that it was not rolled back.
+        """Return True if etcd still has all changes up to this read position, and so was not rolled back.
 
-        `revision` is the store's newest revision, and `formed` the one of the cluster's last cold start. If this node
-        has read beyond `formed` but recorded a different cold start, the cluster was started by nodes that lack some of
-        its data. Until the next cold start, a `revision` that is too low reveals the loss.
+        `revision` is etcd's newest revision, and `formed` the revision of the cluster's last cold start. There was a
+        rollback if `revision` is below this position, or if a cold start that this node never saw is at or below it.
+        Positions of different `generation`s cannot be compared, so the result is then True.
         """
         if generation != self.generation:
             return True

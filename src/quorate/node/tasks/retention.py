@@ -1,8 +1,7 @@
-"""Delete old audit records with their previous values, and used tokens, on the coordinator (decision 0073).
+"""Delete old audit records and used or expired tokens from etcd, once an hour (decision 0073).
 
-`core.housekeeping.history_retention` decides what may be deleted. An audit record and its previous values are deleted
-in one transaction, which also records up to which revision the history is gone. Each deletion is guarded by the
-coordinator's record. A failed one is retried an hour later.
+`core.housekeeping.history_retention` decides what to delete, and only the coordinator (the elected leader node)
+deletes. One transaction removes an audit record with its saved old values, and records how far the history is pruned.
 """
 
 from __future__ import annotations

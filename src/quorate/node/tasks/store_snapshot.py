@@ -1,12 +1,10 @@
-"""Keep a snapshot of the store on this node's disk, which can be read while the node is down (decision 0075).
+"""Keep a snapshot of etcd's data on this node's disk, which can be read while the node is down (decision 0075).
 
-The snapshot is an ordinary backup archive with checksums. A few seconds after a store change, all cached keys are read
-in one request and written to a new file, which atomically replaces the previous one. If the disk is full or hangs, only
-the snapshot fails, and `StoreSnapshotTask.problem` has the reason.
+The snapshot is an ordinary backup archive, replaced atomically a few seconds after each change. If the disk is full or
+hangs, only the snapshot fails, and `StoreSnapshotTask.problem` has the reason.
 
-Before a new daemon replaces its predecessor's snapshot, it compares that with the store. If the store lacks changes
-that the snapshot has, the cluster was started from older data. The snapshot is then kept under another name, as
-evidence of the lost changes.
+After a daemon start, the existing snapshot is first compared with etcd. If etcd lacks changes that the snapshot has,
+the cluster was started from older data. The snapshot is then kept under another name, as evidence.
 """
 
 from __future__ import annotations
@@ -152,12 +150,11 @@ def read_store_snapshot(path: Path) -> Backup | None:
 
 
 def is_store_rolled_back(now: StoreSnapshot, cluster_id: str, previous: Backup) -> bool:
-    """Return True if the store lacks changes that an earlier snapshot has.
+    """Return True if etcd's current data, `now`, lacks changes that the earlier snapshot `previous` has.
 
-    A key last written before the snapshot must have the same value in both. Otherwise the cluster was started from
-    older data and has written since, so its revision may by now be higher than the snapshot's. Every cluster start
-    writes a key that reveals this (`keys.CLUSTER_FORMATION`). Revisions of different clusters or generations cannot be
-    compared; the result is then False.
+    Comparing revisions is not enough, because a rolled-back etcd may have caught up through new writes. So every key
+    last written at or before the snapshot's revision must also have the same value in both. Each cluster start writes
+    such a key (`keys.CLUSTER_FORMATION`). Return False if the cluster IDs or generations differ.
     """
     read_at = previous.manifest
     if (cluster_id, now.position.generation) != (read_at.cluster_id, read_at.generation):

@@ -1,7 +1,7 @@
 """Probe OCF agents for resources that are active on this node but should not be (decision 0208).
 
-Each agent is probed once after this node has joined, or after its resource was created. A resource that the cluster
-started here and never stopped is stopped now. Any other is only reported, and probed again until it is gone.
+Each resource is probed once after this node joins, or after the resource is created. An active resource is stopped if
+the cluster had started it here. Otherwise it is only reported, and probed again until it is inactive.
 """
 
 from __future__ import annotations

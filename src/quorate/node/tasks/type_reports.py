@@ -1,7 +1,6 @@
-"""Maintain the files of registered resource types, and report which types this node can use (decisions 0165, 0231).
+"""Write the code of registered resource types to disk, and report which types this node can use.
 
-A group with an unusable type cannot run here. Without this report, the cluster would discover that only by trying,
-after another node has failed.
+The cluster then knows before a failover which groups cannot run here (decisions 0165, 0231).
 """
 
 from __future__ import annotations
@@ -115,7 +114,7 @@ def write_type_files(
 
 
 def _write_if_changed(file: Path, code: bytes) -> None:
-    """Skip unchanged files: resource hosts treat a new mtime as a new version of the resource type."""
+    """Write `code` to `file` only if it differs, because a new mtime counts as a new version of the type."""
     if file.is_file() and file.read_bytes() == code:
         return
     file.parent.mkdir(mode=0o700, exist_ok=True)

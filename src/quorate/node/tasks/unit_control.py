@@ -1,8 +1,7 @@
-"""Let only the cluster start the systemd units of its resources, and report that to the cluster (decision 0162).
+"""Ensure that only the cluster can start the systemd units that its resources use (decision 0162).
 
-Every node does this for every unit that a resource uses, even if it never runs the group. While the group should be
-online, a node that does not own it also stops a unit that runs outside the cluster. On the owner, the resource host
-handles that. Once no resource uses a unit, anybody can start it again.
+Every node installs a drop-in for each such unit, and removes it once no resource uses the unit. If a unit was started
+outside the cluster while its group should be online on another node, this module also stops the unit.
 """
 
 from __future__ import annotations

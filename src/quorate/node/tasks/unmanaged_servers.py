@@ -1,7 +1,7 @@
-"""Stop and report servers that were started outside the cluster (decision 0298).
+"""Stop or report database servers and VMs that belong to a resource but were started outside the cluster.
 
-The daemon does this, because resource hosts are frozen on a node without a lease. It keeps its list on disk, because a
-node can boot without a majority. The search waits neither for that disk nor for the store.
+This must also work without a lease or quorum. So it runs in the daemon, which is never frozen, and the list of servers
+to look for is cached on disk. A search never waits for that disk or for etcd (decision 0298).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Validate machines that want to join a running cluster together with its existing nodes.
+"""Validate machines that want to join a running cluster, by testing them against its existing nodes.
 
-The nodes need no SSH. They respond through the API, and their sentinels reply to probes on the heartbeat port.
+The existing nodes need no SSH: they are queried through the API, and reply to probes on the heartbeat port.
 """
 
 from __future__ import annotations
@@ -51,10 +51,7 @@ class RunningCluster(LocalValue, dict=True):
         }
 
     def target(self, name: str, addresses: Mapping[str, str], settings: Settings) -> ProbeTarget:
-        """Return the addresses and ports at which to probe an existing node.
-
-        Its etcd ports are closed to non-members.
-        """
+        """Return the addresses and ports at which to probe an existing node. Its etcd ports are not probed."""
         api_port = next(node.api_port for node in self.status.nodes if node.name == name)
         return ProbeTarget(
             host_name=self.nodes[name].host_name,

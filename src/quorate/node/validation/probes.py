@@ -1,11 +1,10 @@
-"""Send probe packets to other machines on a node's ports, and count the packets that arrive from them.
+"""Send probe packets to a node's ports on other machines, and count the packets that arrive from them.
 
-Each packet starts with the validation's secret and the numbers of its sender, its network and itself. The receiver
-counts it, and echoes small packets. So a one-way fault is attributed to the right direction. Packets without the secret
-get no reply.
+Each packet has the validation's secret, the sender, the network and a sequence number. The receiver counts the packets,
+so a one-way fault is attributed to the right direction, and echoes the small ones. Packets without the secret get no
+reply.
 
-On a node of a running cluster, the sentinel owns the port. It counts nothing, but replies to small and large packets
-that start with a permit.
+A running cluster node counts nothing. It only replies to packets with a permit, a token that the cluster has issued.
 """
 
 from __future__ import annotations

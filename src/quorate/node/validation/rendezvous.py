@@ -1,8 +1,8 @@
-"""Let machines find each other without SSH: the user runs one command on each machine.
+"""Connect the machines of a validation without SSH: the user runs one command on each machine.
 
-One machine waits and shows a token for the others. It has the form of a join token: addresses, a certificate's
-fingerprint, and a secret. The certificate and the secret exist only for this validation. So nobody can eavesdrop, and
-only machines on which the command was run take part.
+One machine listens and prints a token, which the user gives to the others. The token has the listener's addresses, the
+fingerprint of a single-use TLS certificate, and a secret. So the traffic is encrypted, and only machines with the token
+take part.
 """
 
 from __future__ import annotations

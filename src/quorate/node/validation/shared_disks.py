@@ -1,8 +1,8 @@
 """Test whether a reservation on a shared disk keeps other machines out (SCSI-3 persistent reservations).
 
-One machine reserves the disk. All others must see the reservation and be refused. Then each machine removes its key. No
-other machine can write to a reserved disk, so the test needs an unused one: not mounted, in no volume group, and
-without registered keys. Each machine keeps the disk open, so that it cannot be mounted during the test.
+One machine reserves the disk. All others must see the reservation and fail to take it. A reservation blocks other
+machines' writes, so only unused disks are tested: not mounted, in no volume group, and without registered keys. Each
+machine keeps the disk open, so that it cannot be mounted during the test.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ def reservation_keys(paths: Iterable[str]) -> dict[str, str]:
 
 
 def reservation_key(disk: str, open_disk: Callable[[str], Disk] = open_disk_shared) -> str:
-    """Return the key that holds a disk's reservation, without its renewal counter, or "" if there is none."""
+    """Return the SCSI reservation key of a disk in hex, or "". The key's renewal counter bits are omitted."""
     try:
         with contextlib.closing(open_disk(disk)) as opened:
             key = SharedDisk(opened).reservation().key // RENEWAL_COUNTER_MODULUS

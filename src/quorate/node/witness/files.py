@@ -1,7 +1,7 @@
-"""The files that a witness host keeps for each cluster: a record, keys, and its etcd member's data.
+"""The files that a witness host keeps for each cluster: its settings, its keys, and its etcd member's data.
 
-`members/<id>` has the data of the one member that may run. `made/<id>` is written before a member is created, outside
-the data directory. So the witness host can tell a member that has lost its data from one that never ran.
+`members/<id>` has the etcd member's data. The marker file `made/<id>` is written before a member is created, so that a
+member that has lost its data can be told from one that never ran.
 """
 
 from __future__ import annotations

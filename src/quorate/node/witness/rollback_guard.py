@@ -1,8 +1,8 @@
 """Keep a witness host's etcd member from voting with a rolled-back disk (decision 0130).
 
-`core.quorum.member_rollback` decides whether the member may start, as on a node. Nodes exchange log positions in
-heartbeats; a witness host has none, so it uses the nodes' API. While its member runs, it reports the log position to
-every node. Before the member starts, it queries every node for the newest position.
+While the member runs, the witness host reports the member's Raft log position to every node through the API. Before the
+member starts, the witness host asks the nodes for the newest position that they have recorded.
+`core.quorum.member_rollback` then decides whether the member may start.
 """
 
 from __future__ import annotations
@@ -79,10 +79,9 @@ class WitnessRollbackGuard:
                     stop()
 
     async def report(self, log: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], *, has_leader: bool) -> bool:
-        """Report the etcd member's WAL position to all nodes. Return False if it was rolled back and must stop.
+        """Report the etcd member's WAL position to all nodes. Return False if the member must stop.
 
-        A virtual machine can be rolled back while the member runs. Once the member has a leader (`has_leader`), it is
-        too late to stop it.
+        It must stop if a node has seen a newer position, as after a VM rollback, unless a working quorum depends on it.
         """
         await self._seen.newest(log, save=True)
         heard = await self._query_all(log, nodes, in_use=True)
@@ -91,7 +90,7 @@ class WitnessRollbackGuard:
     async def _query_all(
         self, log: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], *, in_use: bool
     ) -> list[Heard]:
-        """Send the WAL position to all nodes, and return the positions that they recorded, as simulated heartbeats."""
+        """Send the WAL position to all nodes. Return the position that each has on record, as a `Heard` value."""
         responses = await asyncio.gather(*(self._query(node, log, in_use=in_use) for node in nodes))
         return [
             Heard(Peer(node.node, ""), epoch=0, up=False, acting=False, silent=False, seen_log=response)

@@ -1,9 +1,8 @@
-"""Set the routes from a witness host to the nodes' fabric addresses.
+"""Set the routes from a witness host to the nodes' fabric addresses: the fixed IPs of their etcd members.
 
-There is one route to each node. If a node is unreachable over it, the route moves to the node's next address. A witness
-host has no heartbeats, so it tests a route with a request to the node's etcd member. That must present the node's
-certificate, because another program or machine could respond at this address. No route is set if this machine may not
-set routes, or if a node has only its fabric address.
+Each route is tested with a TLS request to the node's etcd member. If the test fails, the route moves to the node's next
+network address. No route is set without the privilege to do so, or if the fabric address is an ordinary address of the
+node.
 """
 
 from __future__ import annotations

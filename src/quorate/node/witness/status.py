@@ -57,7 +57,7 @@ async def witness_states(file_paths: FilePaths) -> WitnessHostStatus:
 async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> LeaveClusterResult:
     """Make this witness host leave a cluster, and archive the cluster's directory.
 
-    Raises Refused if the cluster still counts its vote. With `force`, it also leaves if that is unknown.
+    Raises Refused if the cluster still counts this witness's vote. If that cannot be determined, `force` is required.
     """
     directory = find_witness_directory(file_paths, cluster)
     state = await _state(directory)
@@ -79,10 +79,9 @@ async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> 
 
 
 async def _nodes_that_list_member(directory: WitnessDirectory) -> dict[str, bool]:
-    """Return for each reachable node whether its etcd member list includes this witness host.
+    """Map each reachable node to whether its etcd member list includes this witness host.
 
-    The witness's member is queried too, under the name "". A single node may have a stale list, but a majority knows
-    every vote that was granted.
+    The witness's own etcd member is queried too, under the name "".
     """
     record = directory.read_record()
     own = f"https://{record.address}:{record.peer_port}"

@@ -1,9 +1,9 @@
 """Run a witness host: one etcd member for each cluster that the machine has joined, and nothing else.
 
-`core.quorum.witness_host` decides when a member may run. While none runs, a small status server at the member's address
-tells the nodes why. As soon as a node lists a member for this address, the member is created and started.
+A member is created and started as soon as a cluster adds it to etcd's member list (`core.quorum.witness_host`). While
+no member runs, a small status server at the member's address tells the nodes why.
 
-The witness host reads the nodes' addresses from its own member. It has no cluster secrets and runs no resources.
+The witness host runs no resources and has none of the cluster's shared keys.
 """
 
 from __future__ import annotations
@@ -194,9 +194,9 @@ class WitnessMemberRunner:
         return f"https://127.0.0.1:{self._record.peer_port + 1}"
 
     async def _may_vote(self, member: int) -> bool:
-        """Return False if the member's disk was rolled back, or has no log of the member.
+        """Return False if the etcd member's disk was rolled back, or if its WAL is missing or does not match its data.
 
-        This waits for the nodes' responses, which is harmless as long as no node needs the member.
+        This can block until the nodes respond. That is harmless as long as no node needs the member's vote.
         """
         try:
             own = await in_thread(read_wal_end, self._directory.data_dir(member))
@@ -336,7 +336,7 @@ class WitnessMemberRunner:
                 await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def _renew_keys(self) -> bool:
-        """Fetch new keys if the cluster's shared keys were replaced. Return True while that is in progress."""
+        """Renew the witness's certificate and CAs if needed. Return True if they should be checked again soon."""
         response = await in_thread(fetch_keys, self._directory, self._record)
         if response is None:
             return False

@@ -1,1 +1,1 @@
-"""The facilities that a resource host offers to resource types: processes, addresses, mounts, units and more."""
+"""The APIs (facilities) with which resource types start processes, add IP addresses, mount disks and so on."""

@@ -1,8 +1,8 @@
-"""Keep a resource host's virtual IPs on their interfaces, and detect when one is lost.
+"""Keep a resource host's virtual IPs on their interfaces, and detect when an address is lost.
 
-The kernel removes an address when its lifetime expires. The watchdog thread renews the lifetime while the lease is
-valid, so the address stays even if the event loop is blocked. If the whole resource host exits or hangs, the kernel
-removes the address a few seconds later. The packet filter blocks it much earlier, when the lease expires.
+Each address has a short lifetime, which the watchdog thread renews while the node's lease is valid. So if the resource
+host exits or hangs, the kernel removes the address a few seconds later. An nftables filter blocks the address earlier,
+as soon as the lease expires.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ class AddressTable:
         return [route for route in self._static_routes if route.source == address]
 
     def restore(self, routes: tuple[StaticRoute, ...]) -> None:
-        """Re-add the routes of an address that has been restored. Raises OSError."""
+        """Re-add static routes that the kernel deleted when their source address was lost. Raises OSError."""
         restore_routes(routes)
         self._static_routes += [route for route in routes if route not in self._static_routes]
 
@@ -106,7 +106,7 @@ class AddressTable:
             raise HoldRefused(str(problem)) from problem
 
     def add(self, address: InterfaceAddress, on_loss: Callable[[str], object]) -> None:
-        """Add a virtual IP to its interface. `on_loss` is called if it or the link is lost. Raises OSError."""
+        """Add a virtual IP to its interface. Call `on_loss` if the address or link is lost. Raises OSError."""
         if self._change_socket is None:
             self._change_socket = NetworkChangeSocket(self._handle_change)
             asyncio.get_running_loop().add_reader(self._change_socket.fileno(), self._change_socket.read)

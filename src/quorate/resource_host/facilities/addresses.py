@@ -1,10 +1,10 @@
 """Add and remove the virtual IPs of resources. A resource type uses this module as `context.addresses`.
 
-Before it adds an address to an interface, the resource host checks the lease, registers the address with the sentinel,
-and protects it with the packet filter. `resource_host.facilities.processes` starts programs in a similar order.
+An address is added only after three steps: check the node's lease, register the address with the sentinel (the node's
+supervisor process), and add it to the nftables filter that blocks it when the lease expires.
 
-systemd-networkd and NetworkManager remove addresses that they do not know, and a link can go down briefly. The address
-is then re-added in the same order, transparently to the resource (decision 0217).
+systemd-networkd and NetworkManager remove addresses that they do not know, and a link can go down briefly. A lost
+address is re-added with the same steps, and the resource does not fail (decision 0217).
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -194,7 +194,7 @@ class VirtualIpManager(Addresses):
             self._watches[address] = replace(self._watches[address], routes=routes)
 
     def _restore_soon(self, address: ServiceAddress, why: str) -> bool:
-        """Start re-adding an address. Return False if the resource has not added it, or has lost it permanently."""
+        """Start re-adding a lost virtual IP in the background. Return False if the resource no longer holds it."""
         if address in self._watches and address not in self._restorations:
             work = self._restore(address, self._watches[address], why)
             self._restorations[address] = start_task(work, f"restore {address.address}")
@@ -251,9 +251,9 @@ class VirtualIpManager(Addresses):
     def _node_addresses(
         self, links: dict[int, Link], address: str, prefix_length: int, network: str
     ) -> list[InterfaceAddress]:
-        """Return the other addresses of this node that are on the interface or in the subnet `network`.
+        """Return this node's addresses in `network` (an interface name or a subnet), except `address` itself.
 
-        Without `network`, the subnet is that of the address. Addresses with a link come first, then longer prefixes.
+        `network` defaults to the subnet of `address`. The result is sorted: link up first, then longest prefix first.
         """
         own = [entry for entry in self._address_table.addresses() if entry.address != address]
         if any(link.name == network for link in links.values()):

@@ -1,4 +1,4 @@
-"""The set of facilities through which one resource changes its node and stores values in the cluster database."""
+"""Defines `Facilities`, which bundles the APIs that one resource uses for processes, addresses, mounts etc."""
 
 from __future__ import annotations
 

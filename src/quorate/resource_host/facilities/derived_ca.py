@@ -1,7 +1,7 @@
 """Derive a resource's certificate authority (CA) from the heartbeat key, which all nodes share (decision 0225).
 
-Only root on a node can read that key. During a key rotation, its file lists several: the node uses the first, and
-accepts all.
+Only root can read that key. During a key rotation there are several keys, and so several CAs. The node gets its own
+certificate from the first CA, and trusts all of them.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method

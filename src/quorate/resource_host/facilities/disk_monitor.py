@@ -1,7 +1,7 @@
 """Detect a block device that hangs without reporting an error (decision 0284).
 
-The monitor writes nothing. It reads one block, and checks the kernel's counters for other processes' writes. Both are
-needed: the kernel does not count requests that wait for a path, and a disk can still read while its writes hang.
+The monitor periodically reads one block, and checks in the kernel's I/O counters that pending writes complete. The
+counters miss requests that multipath has queued, and the read misses a disk on which only writes hang.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _WRITES_DONE: Final = (4, 11, 15)
 
 
 class DiskMonitor:
-    """Monitors one device until `stop`. `on_hang` is called with the reason whenever the device starts to hang."""
+    """Monitors one block device in the background, and calls `on_hang` with a message if it starts to hang."""
 
     def __init__(self, path: str, timeout_s: float, outages: OutageDetector, on_hang: Callable[[str], None]) -> None:
         self.hang_message = ""
@@ -34,7 +34,7 @@ class DiskMonitor:
         self._task = start_supervised(f"watch {path}", self._run)
 
     async def stop(self) -> None:
-        """Stop monitoring. Afterwards the device is no longer held open, unless it hangs."""
+        """Stop monitoring. The device is closed on return, unless a test read is stuck on it."""
         self._task.cancel()
         await asyncio.wait({self._task})
 
@@ -63,7 +63,7 @@ class DiskMonitor:
             await asyncio.wait({read})
 
     async def _read(self) -> None:
-        """Read one block with O_DIRECT. An error counts as a response: the kernel reports it to the disk's users."""
+        """Read one block with O_DIRECT. I/O errors are ignored, because only a hang matters here."""
         argv = ("dd", f"if={self._path}", "of=/dev/null", "iflag=direct", "bs=4096", "count=1")
         with contextlib.suppress(OSError):
             await ChildProgram(argv, timeout_s=READ_TIMEOUT_S).run()

@@ -1,10 +1,9 @@
-"""Register resources' processes and virtual IPs (*handles*) with the sentinel, for self-fencing (design §2).
+"""Register resources' processes and virtual IPs with the sentinel, the node's supervisor process (design §2).
 
-The resource host registers a process or address before starting or adding it, and releases the handle once it is gone.
-If the sentinel does not respond, the process is not started and the address is not added.
+The sentinel stops everything that is registered when the node's lease expires. So a process is started, or an address
+added, only after the sentinel has confirmed the registration, which is called a *handle*.
 
-The resource host connects on the first request, and reconnects if the connection is lost. It then re-registers all
-handles, so that a restarted sentinel knows them too.
+After a lost connection, the client reconnects and registers all handles again, in case the sentinel has restarted.
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ T = TypeVar("T")
 
 
 class HandlesClient:
-    """Registers processes and virtual IPs with the sentinel, which removes them when the node self-fences.
+    """Registers processes and virtual IPs with the sentinel, the supervisor that stops them on lease expiry.
 
     If `path` is None, as in tests, every request is granted without a sentinel.
     """
@@ -53,7 +52,7 @@ class HandlesClient:
         self._connecting: asyncio.Task[asyncio.StreamWriter] | None = None
 
     async def register(self, resource_id: str, handle: Handle) -> None:
-        """Register a process or address with the sentinel before it is started or added.
+        """Register a process or address with the sentinel (the node's supervisor) before starting or adding it.
 
         Raises HoldRefused if the sentinel refuses the request, or does not respond in time.
         """
@@ -65,9 +64,9 @@ class HandlesClient:
         self._held[resource_id, handle] = None
 
     async def release(self, resource_id: str, handle: Handle) -> None:
-        """Notify the sentinel that a process or address no longer exists.
+        """Notify the sentinel (the node's supervisor) that a process or address no longer exists.
 
-        If the sentinel does not respond, it finds out from the next connection, or from its own check.
+        A lost notification is harmless: the sentinel checks for itself, and gets the full list on reconnection.
         """
         if self._path is None:
             return

@@ -1,12 +1,11 @@
-"""Mount and release the file systems of a resource. A resource type uses this module as `context.mounts`.
+"""Mount and unmount the file systems of a resource. A resource type uses this module as `context.mounts`.
 
-Before it mounts a device, the resource host checks the lease and registers the device with the sentinel. The device
-counts as released only when this node can open it exclusively. `umount --lazy` is never used: it only hides a file
-system, to which programs keep writing.
+Before a mount, the resource host checks the node's lease and registers the device with the sentinel (the node's
+supervisor process). A device counts as unmounted only when it can be opened exclusively. `umount --lazy` is never used,
+because programs could keep writing to the hidden file system.
 
-An unprivileged user may own a parent directory of the mount point, and could use a symlink to have the disk mounted
-over a system directory. So the mount point is opened with `files.paths`, and the file system is mounted on that
-descriptor.
+An unprivileged user who owns a parent directory could redirect the mount point to a system directory with a symlink. So
+the mount point is opened safely (`files.paths`), and the mount targets the resulting file descriptor.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -316,9 +315,9 @@ class MountManager(Mounts):
                     raise MountFailed(f"{mount.point} cannot be shut down: {problem}") from problem
 
     async def _wait_until_released(self, path: str, *, grace_s: float = 0.0, by_force: bool = False) -> None:
-        """Unmount until nothing uses the device. With `by_force`, do not wait for a file server.
+        """Retry the unmount until nothing uses the device. With `by_force`, do not wait for an NFS or SMB server.
 
-        Unprivileged processes that keep the mount in their own namespace get SIGTERM, and are killed after `grace_s`.
+        Unprivileged processes whose mount namespace still has the mount get SIGTERM, and SIGKILL after `grace_s`.
         """
         now_s, handle = asyncio.get_running_loop().time, self._held[path]
         number = handle.number if isinstance(handle, FileSystemHandle) else 0
@@ -362,7 +361,7 @@ def _inspect_device(device: str) -> tuple[str, FileSystemHandle | NetworkFileSys
 
 
 async def resolve_mount_source(name: str) -> str:
-    """Return the kernel's path of a disk, or the source of a network file system. Raises DeviceMissing."""
+    """Resolve a disk name to its device path. Return a network share unchanged. Raises DeviceMissing."""
     try:
         return name if is_network_source(name) else await _find_device(name)
     except OSError as problem:
@@ -442,9 +441,9 @@ def _closing(descriptor: int) -> Iterator[int]:
 
 
 def _open_mount_point(point: str) -> tuple[int, Path, bool]:
-    """Open a mount point, creating it if it is missing. Raises OSError, also for an unprivileged user's symlink.
+    """Open or create a mount point. Raises OSError, also if the path has an unprivileged user's symlink.
 
-    Return its descriptor, its resolved path, and whether only root can replace it.
+    Return the file descriptor, the resolved path, and whether only root can replace the directory.
     """
     with locate_file(point, create_parents=True) as location:
         with contextlib.suppress(FileExistsError):

@@ -1,8 +1,8 @@
 """Start and stop the programs of a resource. A resource type uses this module as `context.processes`.
 
-Before it starts a program, the resource host checks the lease. The launcher then creates the sandbox's init process,
-and reports its PID. The program is executed only after that process is registered with the sentinel. When the sandbox
-is destroyed, it is unregistered. `resource_host.facilities.addresses` adds addresses in a similar order.
+Programs run in a *sandbox*: a PID namespace or cgroup that can be killed as a whole. A program is executed only if the
+node's lease is valid and its sandbox is registered with the sentinel. The sentinel is the node's supervisor process,
+which stops all registered sandboxes when the lease expires.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -117,7 +117,7 @@ class HostedSandbox(Sandbox):
 
 
 class AdoptedProcess(HeldProcess):
-    """A process outside any sandbox that is registered with the sentinel, so it is killed when the lease expires."""
+    """A process that runs outside any sandbox, but is still killed when the node's lease expires."""
 
     def __init__(self, pidfd: int, on_end: Callable[[], None]) -> None:
         self._pidfd = pidfd
@@ -405,9 +405,9 @@ class ProgramLimiter:
 
 # Find the parent cgroup for sandboxes that share the host's PID namespace, if they are safe here (decision 0206).
 async def _sandbox_parent_cgroup() -> Path | None:
-    """Return the parent cgroup for sandboxes without a PID namespace, or None if they would be unsafe here.
+    """Return the parent cgroup for sandboxes that have no PID namespace, or None if no cgroup is safe to use.
 
-    They are safe only if systemd kills that whole cgroup when the sentinel, this process's parent, dies. Raises
+    A cgroup is safe only if systemd kills it when the sentinel (the supervisor that started this process) dies. Raises
     CannotStart if systemd cannot be queried.
     """
     async with _lock:

@@ -1,7 +1,6 @@
-"""Read one HTTP request from a program's connection, and send the response.
+"""Read one HTTP request that a resource's program sends to the cluster, and send the response.
 
-h11 parses all forms of HTTP/1.1. For example, curl may send a chunked body, or wait for `100 Continue` before it sends
-one.
+The h11 library does the parsing, because clients such as curl may use chunked bodies or wait for `100 Continue`.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
-"""Serve HTTP on a Unix socket for the programs of one resource.
+"""Serve the HTTP API that one resource's programs use to reach the cluster, on a Unix socket.
 
-Most programs never connect. So an open socket costs only one descriptor in the event loop, with no task or thread, and
-the HTTP code is imported on the resource host's first connection.
+Most programs never connect. So an idle socket has no task or thread, and the HTTP code is imported lazily.
 
-A program cannot disturb the host's other resources: its connection count, request rate, request size and read time are
-limited. A program that exceeds a limit waits. Each connection carries one request.
+Connections, request rate, request size and read time are limited, so that a program cannot slow down other resources.
+Each connection carries one request.
 """
 
 from __future__ import annotations
@@ -45,9 +44,9 @@ class ProgramSocket:
         self._timer: asyncio.TimerHandle | None = None
 
     def open(self) -> str:
-        """Listen on the socket unless it is already open, and return its path.
+        """Listen on the socket unless it is already open, and return its path. Raises OSError.
 
-        Only root can use the socket until the launcher chowns it to a program's user. Raises OSError.
+        Only root can connect at first. When a program is started, the socket is chowned to that program's user.
         """
         if self._listener is None:
             listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)

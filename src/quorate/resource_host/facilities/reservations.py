@@ -1,10 +1,10 @@
-"""Reserve the disks of a resource. A resource type uses this module as `context.reservations`.
+"""Take SCSI-3 persistent reservations on a resource's disks (`context.reservations` for a resource type).
 
 Each reservation has a unique key, whose first half identifies the resource. So a node preempts only reservations that
 another node has made for the same resource, and never those of a foreign system.
 
-A node first reads the key that holds the reservation, then checks its lease, and then preempts exactly that key. If the
-node was suspended in between and another node has become the owner, the disk rejects the command.
+A node reads the current reservation key, checks its own lease, and then preempts exactly that key. If the node stalls
+between these steps and another node reserves the disk, the key is outdated and the disk rejects the preemption.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method

@@ -1,8 +1,8 @@
-"""Record which OCF agents were started on this node and have not been stopped (decision 0208).
+"""Record which OCF resources were started on this node and have not been stopped (decision 0208).
 
-An agent's files, such as a symlink in /etc/cron.d, outlive its processes and even a reboot. So the resource host writes
-a *start marker* to disk before an agent starts, and deletes it once the agent has stopped. A marker for a resource that
-is not running here means that the cluster started it and never stopped it.
+An OCF agent's changes, such as a symlink in /etc/cron.d, can survive a crash or reboot. So the resource host writes a
+*start marker* file before it starts an OCF resource, and deletes the file after the stop. A leftover marker means that
+the agent's `stop` action must still be run.
 """
 
 from __future__ import annotations
@@ -56,9 +56,9 @@ class StartMarkerStore:
         _write(self._directory / f"{spec.resource_id}{START_MARKER_SUFFIX}", marker, durable=True)
 
     def update(self, spec: Open, live_properties: set[str]) -> None:
-        """Update a resource's start marker with the spec changes that a later `stop` needs. Raises OSError.
+        """Update the resource configuration that is saved in a start marker for a later `stop`. Raises OSError.
 
-        These are the properties in `live_properties`, re-encrypted secrets, and whether it may use a disk.
+        Only the properties in `live_properties`, re-encrypted secrets and the flag `may_use_disk` are updated.
         """
         if (marker := self.read(spec.resource_id)) is None:
             return
@@ -71,7 +71,7 @@ class StartMarkerStore:
         _write(self._volatile_path(spec.resource_id), replace(marker, spec=started))
 
     def delete(self, resource_id: str) -> None:
-        """Delete the marker of a stopped resource. If that fails, the agent is merely called once more."""
+        """Delete a stopped resource's start marker. Errors are ignored: a leftover only causes an extra stop."""
         for path in (self._directory / f"{resource_id}{START_MARKER_SUFFIX}", self._volatile_path(resource_id)):
             with contextlib.suppress(OSError):
                 path.unlink()

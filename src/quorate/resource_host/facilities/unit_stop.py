@@ -1,7 +1,7 @@
-"""Stop a systemd unit that needs its stop commands, and verify that they have worked (decision 0207).
+"""Stop a systemd unit by running its `ExecStop` commands, for units that must not just be killed (decision 0207).
 
-The resource host calls `stop_and_verify_unit`. If it cannot, for example after the lease has expired, the sentinel runs
-this module as a program, which exits once the unit has stopped.
+Normally the resource host calls `stop_and_verify_unit`. After a failure such as a lease expiry, the sentinel (the
+node's supervisor process) runs this module as a program instead, which retries until the unit has stopped.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ RETRY_INTERVAL_S: Final = 1.0
 
 
 async def stop_and_verify_unit(unit: str) -> None:
-    """Stop the systemd units listed in the stop-list file of `unit`, verify that, and delete the file, if any.
+    """Stop the systemd units listed in the file `stop_list_path(unit)`, and then delete that file.
 
-    Raises OSError or SystemdFailed. A failed stop stays failed until an administrator resets the unit. If the unit had
-    already crashed, systemd has run its stop commands, and their failure is then often harmless.
+    Does nothing if the file is missing. Raises OSError, or SystemdFailed if a unit does not stop cleanly; that error
+    repeats until `systemctl reset-failed` is run. A failed stop of a unit that had already crashed is ignored.
     """
     path = stop_list_path(unit)
     try:

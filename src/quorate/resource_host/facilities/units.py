@@ -1,11 +1,10 @@
 """Run the systemd units of resources. A resource type uses this module as `context.units` (decision 0162).
 
-Before it starts a unit, the resource host checks the lease, registers the unit with the sentinel, and writes the
-permission file without which systemd does not start it. `resource_host.facilities.processes` starts programs in a
-similar order.
+Before a start, the resource host checks the node's lease, and registers the unit with the sentinel (the supervisor
+process that stops it when the lease expires). It then writes a permission file, without which systemd refuses to start
+the unit.
 
-The kernel reports a process's exit through a pidfd. So the resource host notices immediately when a unit stops, without
-polling systemd.
+The resource host detects a unit's exit immediately through a pidfd, without polling systemd.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -116,7 +115,7 @@ class SystemdUnitManager(Units):
         self._watches[unit] = start_task(self._watch(unit, status, on_end), f"watch {unit}")
 
     async def _allow_freezing(self, handle: UnitHandle) -> None:
-        """Allow the sentinel to freeze a started unit. Until then, systemd's start timeout would keep running."""
+        """Let the node's supervisor freeze this unit. Freezing it during startup could trip its start timeout."""
         started = replace(handle, may_freeze=True)
         await self._handles.register(self._resource_id, started)
         if self._held.get(handle.unit) is handle:

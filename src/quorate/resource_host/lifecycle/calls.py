@@ -1,7 +1,7 @@
-"""Track the running calls into resource types, and their deadlines.
+"""Track the method calls into resource types that are in progress, so that hung calls can be detected.
 
-The event loop adds and removes calls, and the watchdog thread reads them. They need no lock, because entries are
-immutable and only ever replaced.
+The event loop writes the table of calls, and the watchdog thread reads it. No lock is needed, because the entries are
+immutable.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class CallTable:
                 self._calls[number] = replace(call, deadline_s=now_s + call.timeout_s)
 
     def renew(self, resource_id: str, report: tuple[str, int]) -> None:
-        """Extend the deadlines of a resource's running calls on a progress report, unless it is a repeat."""
+        """Extend the deadlines of a resource's running calls, unless this progress `report` equals the last one."""
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.deadline_s is not None and report != call.last_report:

@@ -1,6 +1,6 @@
-"""The resource host's implementation of `sdk.resource_type.Context`.
+"""Implements the SDK's `Context`, the object through which a resource type's code uses the cluster and node.
 
-`InstanceContext` delegates every call to the object that runs the resource, or to the resource host.
+`InstanceContext` delegates each call to the resource's `Instance` or to the resource host.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -141,7 +141,7 @@ class InstanceContext(Context):
         return value
 
     async def register_secrets(self) -> None:
-        """Mask all of the resource's secrets from now on, including those that its type has not requested."""
+        """Mask all of the resource's secrets in logs and reports from now on, even those not read yet."""
         for name in tuple(self._instance.secrets):
             with contextlib.suppress(CannotComeOnlineAnywhere, CannotComeOnlineHere):  # the start reports this
                 await self.secret(name)

@@ -1,7 +1,7 @@
 """Periodically run a resource's user-configured health check while the resource is online.
 
-The check runs independently of the resource type, so it never waits for the type's calls. This module only reports
-results. `core.group_run.resource_failures` decides whether a failed check is a failure of the resource.
+The check runs concurrently with the resource type's own monitoring. This module only reports the results.
+`core.group_run.resource_failures` decides whether a failed check makes the resource fail.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""Run one resource in a resource host: call its type as `resource_host.lifecycle.state_machine` decides.
+"""Run one resource: feed events to its state machine, and call the resource type's methods accordingly.
 
-`handle_event` passes an event to the state machine and executes the effects, such as a call into the resource type.
-When that call returns, its result is the next event. `ResourceTypeCaller` makes the calls, and `Terminator` terminates
-the resource.
+`Instance.handle_event` passes an event to `state_machine.step`, and executes the returned effects, such as a call of
+the type's `online` method. The result of that call becomes the next event.
 """
 
 from __future__ import annotations
@@ -93,7 +92,7 @@ class ResourceHost(ContextHost, Protocol):
         ...
 
     def handle_resume(self) -> None:
-        """After a freeze, terminate the resources that the sentinel has killed, so they are not reported as failed."""
+        """After a lease expiry froze this process, mark killed resources as terminated rather than failed."""
         ...
 
     def release_locks(self, instance: Instance) -> None:
@@ -101,14 +100,14 @@ class ResourceHost(ContextHost, Protocol):
         ...
 
     async def register_side_effects(self, instance: Instance) -> None:
-        """Register with the sentinel that the resource may make changes that only its resource type can undo.
+        """Tell the node's supervisor that killing processes is not enough to stop this resource.
 
-        Raises HoldRefused.
+        Raises HoldRefused if the supervisor (the sentinel) refuses or does not respond.
         """
         ...
 
     async def release_side_effects(self, instance: Instance) -> None:
-        """Notify the sentinel that the resource type has undone all of the resource's changes to this node."""
+        """Tell the node's supervisor (the sentinel) that the resource has undone all its changes to this node."""
         ...
 
     async def force_cleanup(self, resource_id: str) -> None:
@@ -225,11 +224,11 @@ class Instance:
             self._resource_host.report(self.state())
 
     def update_spec(self, spec: Open, properties: Mapping[str, PropertyValue]) -> None:
-        """Apply a changed spec.
+        """Apply a changed resource configuration.
 
-        New intervals take effect immediately. New private properties take effect only once the resource has stopped,
-        unless the manifest says otherwise. The type is notified if the resource's name, group or dependencies have
-        changed.
+        Health check intervals change immediately. Type-specific properties change after the resource's next stop,
+        unless the type's manifest says that they apply immediately. The resource type is notified if the resource's
+        name, group or dependencies have changed.
         """
         notifications = tuple(_spec_change_notifications(self._type, self.spec, spec))
         if notifications:
@@ -314,9 +313,9 @@ class Instance:
             self._resource_host.known_secrets.forget(self.resource_id)
 
     async def search(self, action: AgentAction) -> str:
-        """Run the resource type's `probe`, and stop the resource if `action` says so.
+        """Probe for a leftover running resource, stop it, or both, as `action` says.
 
-        Return a description of what was active, or "". The type's exceptions propagate.
+        Return a description of what the probe found running, or "". The resource type's exceptions propagate.
         """
         try:
             if action == "undo":
@@ -370,7 +369,7 @@ class Instance:
                     self._calls.log_traceback(name)
 
     def prepare(self) -> None:
-        """Queue a call of the resource type's `prepare` hook, which is skipped unless the resource is offline."""
+        """Queue a call of the resource type's `prepare` hook. The call is skipped unless the resource is offline."""
         self._calls.spawn("prepare", self._prepare())
 
     def control(self, request_id: int, verb: str, body: Json, respond: Callable[[ControlResponse], None]) -> None:
@@ -447,8 +446,8 @@ class Instance:
     async def _come_online(self) -> None:
         """Probe whether the resource is already running on this node, then bring it online.
 
-        If it is running, its `already_running_action` decides: stop it, adopt it, or fail. The probe runs once per
-        assignment of the group to this node, and is repeated if it did not finish.
+        If the probe finds it running, `already_running_action` decides whether to stop it first, keep it running, or
+        fail. The probe runs only for the first start after the group was assigned to this node.
         """
         token = self.token
         if self._probed_token != token:
@@ -601,10 +600,7 @@ def _intervals(spec: Open, kind: type[ResourceType]) -> phases.ResourceTimings:
 
 # Notify a resource type that its resource's name, group or dependencies have changed (decision 0112).
 def _spec_change_notifications(type_object: ResourceType, before: Open, now: Open) -> Iterator[Notification]:
-    """Yield, in order, the notifications that a resource type must get after a spec change.
-
-    Other resources appear under their current names, or under their last names if they no longer exist.
-    """
+    """Yield the notifications that a resource type gets when its resource's name, group or dependencies change."""
     if before.name != now.name:
         yield "renamed", partial(type_object.renamed, before.name)
     if before.group_id != now.group_id:
@@ -632,7 +628,7 @@ class _PathSafetyChecker:
 
 # Retry the start of a resource while something that it needs is temporarily missing (decision 0217).
 async def start_with_retry(start: Callable[[], Awaitable[None]], report: Callable[[str, int], None]) -> None:
-    """Retry `start` while it raises MissingForNow. After `SHORT_FAULT_MS`, propagate the error."""
+    """Call `start`, and retry while it raises the transient error MissingForNow, for up to `SHORT_FAULT_MS`."""
     clock = asyncio.get_running_loop()
     deadline_s = clock.time() + SHORT_FAULT_MS / 1000
     for attempt in itertools.count():

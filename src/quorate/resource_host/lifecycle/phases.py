@@ -1,6 +1,6 @@
-"""The phases, events and effects of a resource host's state machine for one resource (behaviours 04 §5).
+"""The types of a resource's lifecycle state machine: states (phases), input events and output effects.
 
-`resource_host.lifecycle.state_machine` decides which effects follow from an event.
+The transitions are in `resource_host.lifecycle.state_machine` (behaviours 04 §5).
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class HealthCheckKind(enum.Enum):
 
 
 class ResourceTimings(LocalValue):
-    """A resource's health check intervals, and its pending timeout for a start or stop without progress."""
+    """A resource's health check intervals, and how long a start or stop may go without progress."""
 
     looks_alive_s: float
     is_alive_s: float
@@ -45,7 +45,7 @@ class LifecycleState(LocalValue):
 
 
 class ResourceMachineState(LocalValue):
-    """The lifecycle state machine's state for one resource. Times are seconds since boot, excluding suspensions."""
+    """The state of one resource's lifecycle state machine. Times are seconds since boot, minus time suspended."""
 
     intervals: ResourceTimings
     phase: Phase = Phase.OFFLINE
@@ -140,11 +140,11 @@ class FailureSuspected(LocalValue):
 
 
 class FailureCleared(LocalValue):
-    """Event: the resource type reports that a failure inside the still-online resource has been resolved."""
+    """Event: a failure that the resource type had reported, and that left the resource online, is resolved."""
 
 
 class LockChanged(LocalValue):
-    """Event: the resource type has locked the resource for `reason`, or unlocked it if `reason` is empty."""
+    """Event: the resource type blocks start, stop and move requests for `reason`, or unblocks them if it is ""."""
 
     reason: str
 

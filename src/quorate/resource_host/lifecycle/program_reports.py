@@ -1,4 +1,4 @@
-"""Track what a resource's programs have reported since its last start, and notify them before it stops."""
+"""Track what a resource's programs report, such as readiness, and notify them before the resource stops."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from quorate.sdk.resource_type import ResourceFailed
 
 
 class ProgramStatusTracker:
-    """Tracks what a resource's programs report during one run: readiness, held locks, and completion before a stop."""
+    """Tracks what a resource's programs have reported since its start: readiness, locks, and finished shutdown."""
 
     def __init__(self) -> None:
         self._ready: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -64,7 +64,7 @@ class ProgramStatusTracker:
         await self._stopping.wait()
 
     async def wait_until_finished(self, timeout_s: float) -> None:
-        """Announce the stop. If a program has subscribed to it, wait up to `timeout_s` for that program to finish."""
+        """Notify programs of the coming stop. If any has subscribed, wait up to `timeout_s` until it has finished."""
         self.announce_stop()
         if self._has_subscriber:
             with contextlib.suppress(TimeoutError):

@@ -1,8 +1,7 @@
 """Run the local replica of a replicated resource (PostgreSQL, Redis, DRBD), as primary or standby.
 
-The daemon sends commands, such as follow or rebuild, and this module calls the resource type. The newest assignment
-number that the replica has seen, and whether its data is complete, are persisted before they are reported to the
-daemon.
+This module turns the daemon's commands, such as follow or rebuild, into calls of the resource type. Two values are
+saved to disk before they are reported to the daemon: the newest fencing token, and whether the data is complete.
 """
 
 from __future__ import annotations
@@ -123,7 +122,7 @@ class ReplicaRunner:
         self._changed.set()
 
     async def promote(self, promotion: Promotion, number: int, online: Callable[[], Awaitable[None]]) -> None:
-        """Promote the local replica to primary by calling `online`, after saving the group's assignment `number`."""
+        """Save the group's fencing token `number` to disk, then promote the local replica by calling `online`."""
         self._type.promotion, self._step, self._is_not_followed = promotion, None, False
         self._failures, self._problem, self._stopped_for = 0, "", None
         await self._save(number=number)
@@ -139,9 +138,9 @@ class ReplicaRunner:
         self._changed.set()
 
     async def on_primary_stopped(self) -> None:
-        """Record that the primary has stopped, and report its last position.
+        """Record that the local primary has stopped, and report its final replication position.
 
-        This must happen before the resource counts as offline, because the data may be replaced from then on.
+        Call this before the resource is reported offline, because its data may be replaced from then on.
         """
         self.ended()
         try:
@@ -231,7 +230,7 @@ class ReplicaRunner:
                 self._order = step.order
 
     async def _follow(self, primary: Replica, request: ReplicaRequest | None) -> None:
-        """Run as a standby of `primary`. If a rebuild was requested, stay stopped until the daemon orders it."""
+        """Run as a standby of `primary`. On a new rebuild `request`, stop and wait for the rebuild command."""
         self.is_running = self._follows = True
         if request is not None and request.id != self._saved.request and request != self._stopped_for:
             await self._type.stop_standby()
@@ -247,9 +246,9 @@ class ReplicaRunner:
         return self._stopped_for is not None and self._stopped_for.rebuilds
 
     async def _rebuild(self, primary: Replica) -> None:
-        """Rebuild the replica, and report progress.
+        """Rebuild the replica from `primary`, and report progress.
 
-        Abort if the primary changes, because it may never respond again.
+        Abort if another node becomes the primary, because the old one may never respond again.
         """
         task = start_task(
             call_type_method(lambda: self._type.rebuild(primary)), f"copy {self._resource_id}", raises=Exception
@@ -274,7 +273,7 @@ class ReplicaRunner:
         return replace(details, **texts)
 
     async def _save(self, **changes: Unpack[_Changes]) -> None:
-        """Update the persistent state, on disk first. Updates keep their order, even if their caller is canceled."""
+        """Write changes of the replica's state to disk, then to memory. Canceling the caller does not abort this."""
 
         async def change() -> None:
             async with self._write_lock:

@@ -1,20 +1,18 @@
-"""The state machine of one resource in a resource host (behaviours 03 §1.2, behaviours 04 sections 5 and 7).
+"""The lifecycle state machine of one resource (behaviours 03 §1.2, behaviours 04 sections 5 and 7).
 
-`step(resource, event, now)` returns the new state and the effects. `next_tick_time(resource)` returns when `Tick` is
-due. Both are pure functions, and `resource_host.lifecycle.instance` executes the effects. Commands are not queued: the
-state only records whether the resource should be online or offline now. As soon as no call into the resource type is
-running, the resource starts or stops accordingly.
+`step` is a pure function that returns the new state and the effects, which `resource_host.lifecycle.instance` executes.
+Online and offline requests are not queued: the latest one wins. In the table, `online`, `offline` and `terminate` are
+methods of the resource type, and "defer" means that the request is executed after the running method returns.
 
     phase        what runs     online requested       offline requested          terminate, failure, lease expiry
     OFFLINE      nothing       call online: STARTING  stay                       stay
     STARTING     `online`      stay                   TERMINATING, then OFFLINE  TERMINATING
     ONLINE       the resource  stay                   call offline: STOPPING     TERMINATING
-    STOPPING     `offline`     remember               stay                       TERMINATING
-    TERMINATING  `terminate`   remember               stay                       stay
+    STOPPING     `offline`     defer                  stay                       TERMINATING
+    TERMINATING  `terminate`   defer                  stay                       stay
 
-A failure is reported only after `terminate` has returned. So both FAILED and OFFLINE mean that all programs and
-addresses of the resource are gone. Until then, the reported state is STOPPING, or UNABLE_TO_STOP if `terminate` keeps
-failing.
+FAILED and OFFLINE are reported only when all programs and addresses of the resource are gone. Until then, the reported
+state is STOPPING, or UNABLE_TO_STOP if `terminate` keeps failing.
 """
 
 from __future__ import annotations

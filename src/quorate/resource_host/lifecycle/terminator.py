@@ -1,7 +1,7 @@
-"""Terminate a resource by calling its type's `terminate`, and retry until that succeeds.
+"""Terminate a resource by calling its type's `terminate` method, and retry until that succeeds.
 
-The type's other calls are canceled first. If one of them is still unwinding, `terminate` is called again after it has
-finished, because it may have started a program in between.
+The type's other running methods are canceled first. A canceled method can still start a program before it exits. So if
+one is still running, `terminate` is called again afterwards.
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ An administrator may fix the cause in the meantime."""
 
 
 class Terminator:
-    """Terminates one resource.
+    """Stops one resource immediately, by calling its type's `terminate` method until that succeeds.
 
-    `force_cleanup` removes its programs and addresses, bypassing its type, and raises OSError if that fails.
+    The callback `force_cleanup` is the fallback: it removes the resource's programs and addresses, or raises OSError.
     """
 
     def __init__(
@@ -48,8 +48,8 @@ class Terminator:
     async def run(self, may_force: Callable[[], bool], on_failure: Callable[[str], None]) -> None:
         """Call the resource type's `terminate` until the resource has stopped completely.
 
-        After several failures, clean up by force as soon as `may_force` returns True. If that is not allowed or not
-        enough, call `on_failure` with the reason, and keep retrying.
+        After several failures, kill its programs and remove its addresses directly, if `may_force()` is True. If the
+        resource has still not stopped, call `on_failure` with the reason, and keep retrying.
         """
         cancelled = self._calls.interrupt()
         if cancelled:
@@ -84,7 +84,7 @@ class Terminator:
                 await asyncio.wait(cancelled)
 
     async def _try_force_cleanup(self) -> bool:
-        """Kill the resource's programs and remove its addresses, bypassing its type. Return True if that suffices."""
+        """Directly kill the resource's programs and remove its addresses. Return True if it is then fully stopped."""
         with self._calls.tracked("end by force"):
             try:
                 await self._force_cleanup()

@@ -1,6 +1,6 @@
-"""Call the methods of one resource type: one at a time, and with a timeout.
+"""Call the methods of one resource's type: one at a time, and with a timeout.
 
-`terminate` is an exception: it interrupts the other calls (`Terminator`).
+Only the method `terminate` does not wait for its turn: the running calls are canceled for it.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class ResourceTypeCaller:
         self.set_timeout(deadlock_timeout_ms)
 
     def set_timeout(self, deadlock_timeout_ms: int) -> None:
-        """Set the deadlock timeout for further method calls into the resource type."""
+        """Set how long future method calls into the resource type may run before they count as hung."""
         self._timeout_s = INFINITE_TIMEOUT_S if deadlock_timeout_ms == NEVER_MS else deadlock_timeout_ms / 1000
         self._table.timeouts_s[self._resource_id] = self._timeout_s
 

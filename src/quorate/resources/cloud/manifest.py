@@ -1,4 +1,4 @@
-"""The properties of a Cloud Address."""
+"""Declares the properties of the resource type Cloud Address, which routes a cloud IP to a node."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of a Cloud Address, as typed values."""
+    """The type-specific properties of a Cloud Address resource, as typed values."""
 
     provider: str
     address: str

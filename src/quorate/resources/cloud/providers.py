@@ -1,4 +1,4 @@
-"""Query and change the target of a cloud address, using each provider's own CLI."""
+"""Query and change the node to which a cloud routes an IP address, using each cloud provider's CLI."""
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
 
@@ -52,7 +52,7 @@ class Provider(ABC):
 
     @abstractmethod
     async def identify(self) -> None:
-        """Look up this node's cloud id, and check that it can get the address. Needs no CLI or credentials."""
+        """Look up this node's cloud id, and check that the address can be routed to it. Needs no credentials."""
 
     @abstractmethod
     async def other_target(self) -> str:

@@ -1,10 +1,11 @@
-"""The resource type Cloud Address: makes a cloud route an address to the group's owner (decision 0256).
+"""The resource type Cloud Address: tells the cloud to route an IP address to the group's owner (decision 0256).
 
-The address itself is an IP Address resource, which needs the lease. So wrong or late cloud routing can cause an outage,
-but never responses from two nodes. A cloud error is reported as an embedded failure, which leaves the resource online.
+A separate IP Address resource configures the address on the node, and only while the node has a lease. So wrong or late
+routing can cause an outage, but never responses from two nodes. Cloud errors are reported, but leave the resource
+online.
 
-A stop does not call the cloud, so it can neither fail nor take the address from the next owner. A request from the
-previous owner can still arrive late, so the owner polls the cloud and corrects the target.
+Stopping the resource makes no cloud request, so it cannot fail or take the address from the next owner. A previous
+owner's assignment request can still take effect late, so the current owner polls the cloud and corrects the routing.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""Find custom resource types: registered types, files on this node, and Python packages.
+"""Find and load custom (third-party) resource types.
 
-The name `disk_scrub` resolves to the first of these that exists: this node's copy of the registered type, the file
-/etc/quorate/types/disk_scrub.py, or the entry point `disk_scrub` in the group `quorate.types`. `module:Class` names any
-importable class.
+The name `disk_scrub` resolves to the first of these that exists: a type registered with the cluster under that name,
+the file /etc/quorate/types/disk_scrub.py, or the entry point `disk_scrub` in the group `quorate.types`. `module:Class`
+names any importable class.
 
-Only resource hosts and the CLI load such code (`load_type`). In the daemon, code that hangs would stall the whole node,
-so the daemon reads the manifest in a subprocess (`read_manifest`).
+Only resource hosts and the CLI import custom types (`load_type`). In the daemon, code that hangs would stall the whole
+node, so the daemon reads a type's manifest in a subprocess (`read_manifest`).
 """
 
 from __future__ import annotations

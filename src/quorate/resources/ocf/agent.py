@@ -139,10 +139,10 @@ class OcfAgent(SandboxedService):
             check_exit_code("stop", await self._call("stop"))
 
     async def clean_up(self, *, may_use_disk: bool) -> None:
-        """Call `stop` for a service whose processes were killed. Raises ResourceProblem unless it has stopped.
+        """Run the agent's `stop` after the service's processes were killed. Raises ResourceProblem on failure.
 
-        `monitor` is no substitute: it may see only that the process is gone, while an address is still configured.
-        `may_use_disk` is True if the service's files may be on a cluster-managed disk that is no longer mounted.
+        `stop` always runs, because `monitor` can miss leftovers such as an IP address. Set `may_use_disk` if the
+        service's files may be on a disk that is now unmounted: most agents' `stop` then proves nothing, so this raises.
         """
         await self._open_sandbox()
         check_exit_code("stop", await self._call("stop"))
@@ -281,7 +281,7 @@ class OcfAgent(SandboxedService):
         return result
 
     async def _keeps_address(self, environment: dict[str, str]) -> bool:
-        """Remove the address if the agent's `stop` skipped that. Return True if it may still be on this node."""
+        """Remove the agent's IP address if its `stop` left it behind. Return True if the removal failed."""
         given = self.context.properties.get(ADDRESS_PARAMETERS.get(f"{self.provider}:{self.agent}", ""))
         if self._refusal is not None:
             return False  # the agent has added nothing, so the address may be the node's own
@@ -296,7 +296,7 @@ class OcfAgent(SandboxedService):
 
     @classmethod
     def _timeout_ms(cls, action: str, values: Mapping[str, PropertyValue]) -> int:
-        """Return the timeout of an action. `promote` gets at least that of `start`, and `demote` that of `stop`."""
+        """Return an action's timeout. `promote` gets at least the `start` timeout, `demote` the `stop` timeout."""
         like = {"promote": "start", "demote": "stop"}.get(action, action)
         given = values.get(TIMEOUT_PROPERTIES.get(like, ""))
         if not isinstance(given, int):
@@ -356,7 +356,7 @@ class OcfAgent(SandboxedService):
     def validate(cls, name: str, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
         """Validate properties with the agent's `validate-all`. Return the error found, or None if there is none.
 
-        Some errors apply only to this node: if the service is not installed here, another node may have it.
+        The error says whether it applies to all nodes (a bad parameter) or only to this one (such as a missing binary).
         """
         parameter = REPLICATION_PARAMETERS.get(f"{cls.provider}:{cls.agent}", "")
         if values.get(parameter) not in (None, "", "none"):

@@ -1,15 +1,13 @@
 """The resource types `ocf-replicated:PROVIDER:NAME`, which run an OCF agent as a promotable clone.
 
-Each node runs one replica. A standby is started, and the primary is also promoted. The agent controls replication, so
-these types are only as safe as their agents:
+Each node runs one replica, and one of the replicas is promoted. The agent controls replication, which has these limits:
 
-- An agent cannot report a replica's position. It only sets a *promotion score*, and a negative score forbids promotion.
-  The type also records in the cluster database when each replica last replicated from a primary. So a long-stale
-  replica is not promoted while a newer one responds.
-- An agent cannot disconnect a replica from the previous primary. Until there is a new primary, the replica can still
-  receive changes from it.
-- It is unknown which changes a primary has acknowledged. So a failover can lose changes, and the administrator must
-  allow that.
+- Agents report only a promotion score, not a replication position. To avoid promoting a stale replica, Quorate also
+  records when each replica last replicated from a primary, and prefers the most recent.
+- Agents cannot disconnect a replica from the old primary. So a replica can still receive changes from the old primary
+  until a new one is promoted.
+- Agents do not report which writes were acknowledged. So a failover can lose writes, and the administrator must
+  explicitly allow that.
 """
 
 from __future__ import annotations
@@ -84,14 +82,14 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def probe(self) -> str:
-        """Report no unmanaged instance (""): a service that already runs here is the standby to be promoted."""
+        """Always return "" (nothing found), because a service that is already running here is the normal standby."""
         return ""
 
     # ---------------------------------------------------------------- standby
 
     @override
     async def has_data(self) -> bool:
-        """Return False, because an agent cannot report this. So the group's first owner becomes the primary."""
+        """Return False: an OCF agent cannot tell if data exists. So the group's first owner becomes the primary."""
         return False
 
     @override
@@ -137,7 +135,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def position(self) -> ReplicaPosition | None:
-        """Return the rank for promotion (last replication, then promotion score), or None if not promotable."""
+        """Return the replica's rank (when it last replicated, then its promotion score), or None if not promotable."""
         if self._monitor_task is None and not self._is_primary:
             await self._read_followed()  # before the first start, no replica has followed a primary
             return None if self._followed.until else ReplicaPosition(self.context.resource_id, (0, 0))
@@ -374,11 +372,10 @@ def _parse_roles(status: str, resource: str) -> CloneRoles:
 
 
 def notify_variables(roles: CloneRoles, resource: str, *, notify: bool) -> Mapping[str, str]:
-    """Return the `CRM_meta_notify_*` variables of an action, without the prefix `OCF_RESKEY_`.
+    """Return the `CRM_meta_notify_*` variables for an OCF action, without the prefix `OCF_RESKEY_`.
 
-    Pacemaker passes the locations of all clone instances to every action. It also calls `notify` before and after each
-    action on any instance. Agents that only point their replicas at the primary need just one of these notifications.
-    With `notify`, the variables describe that one: post-promote.
+    As in Pacemaker, the variables list the nodes that run each role of the clone. With `notify`, they also describe a
+    post-promote notification, the only kind that Quorate sends.
     """
     primaries = (roles.primary,) if roles.primary else ()
     nodes: dict[str, tuple[str, ...]] = {

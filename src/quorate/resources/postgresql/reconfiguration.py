@@ -65,7 +65,7 @@ def split_reloadable(running: Settings, wanted: Settings) -> tuple[Settings, tup
 
 
 class Reconfigurer:
-    """Applies changed properties to a PostgreSQL server. Saves the last working ones at the path from `file`."""
+    """Applies changed properties to a PostgreSQL server, and saves the last working values as a fallback."""
 
     def __init__(
         self, directories: DirectoryManager, server: Server, setting: LiveConfigManager, file: Callable[[], Path | None]
@@ -89,9 +89,9 @@ class Reconfigurer:
         self._disk = DiskExecutor("the disk of the node", STATE_FILE_TIMEOUT_S)
 
     async def before_start(self, wanted: Settings) -> Settings:
-        """Return the properties to start with: the desired ones, or the last known good ones if those were rejected.
+        """Return the properties with which to start PostgreSQL: normally `wanted`.
 
-        If the last start failed with new settings, fall back to those of the last successful start.
+        If `wanted` has failed validation, or PostgreSQL has failed to start with it, return the last working values.
         """
         if self._working is None:
             await self._load_state()

@@ -1,12 +1,11 @@
 """The resource type PostgreSQL: one primary, which clients use, and standbys on other nodes.
 
-A standby admits read-only clients, so a client with a multi-host connection string skips it, even while it follows no
-primary. A new primary admits no clients until its synchronous standbys follow it, so no client writes on top of changes
-that could still be lost.
+A standby accepts read-only connections even while it has no primary, so that multi-host clients skip it. A new primary
+accepts no clients until its synchronous standbys have caught up, so no client builds on changes that could be lost.
 
-The timeline ID is the *generation*, a number that the cluster increases for each promotion. Otherwise two nodes that
-were promoted independently would use the same timeline for different data. Before a failover, standbys are *sealed*:
-detached from every primary, so that their WAL positions are final and can be compared.
+The cluster assigns each promotion a new number, the *generation*, which becomes the timeline ID. Otherwise two nodes
+that were promoted independently would use the same timeline for different data. Before a failover, standbys are
+*sealed*: disconnected from the old primary, so that their WAL positions are final and can be compared.
 """
 
 from __future__ import annotations
@@ -199,7 +198,7 @@ class Postgresql(ReplicatedType):
         return self._sealed_at.data, used
 
     async def _discard_previous_data(self, primary: Replica) -> None:
-        """Discard data that an administrator has superseded, but only once a primary runs with the new data."""
+        """Discard local data that a restore or `replica adopt` has superseded, once the new primary responds."""
         settings, other = self.read_settings(Settings), self._backups.adopter
         if await other.has_discarded_database(settings, self.given_up):
             self._server.settings = settings
@@ -286,7 +285,7 @@ class Postgresql(ReplicatedType):
         self._is_standby, self._is_sealed, self._sealed_at = True, True, None
 
     async def _follow(self) -> bool:
-        """Follow the primary if this replica can catch up from it. Return False if that is not known yet."""
+        """Start replicating from the primary if this replica can catch up. Return False if a retry is needed."""
         if self._followed is not None:
             if not self._server.running:
                 raise ResourceFailed(f"the standby has exited: {await self._server.startup_error()}")
@@ -455,9 +454,9 @@ class Postgresql(ReplicatedType):
         return position.order[0]
 
     async def _start_as(self, promotion: Promotion) -> int:
-        """Start a stopped server: as primary if it was the primary of this generation, otherwise as standby.
+        """Start a stopped server for a promotion, and return the timeline of its data.
 
-        Return the generation of its data.
+        It starts as primary if it already was the primary on the timeline `promotion.generation`, otherwise as standby.
         """
         await self._directories.require_usable(await self._reload_settings())
         await self._server.require_unused(self._server.settings)

@@ -1,8 +1,8 @@
 """The ACL users of a Redis server, and the TLS files with which replicas authenticate (decision 0226).
 
-A server has three users. Clients are the user `default`, with the resource's password. Replicas have a password that is
-issued together with their certificates, and send it only over TLS. The cluster's password is new at each start, and is
-sent only over the Unix socket in the data directory.
+There are three users. Clients log in as `default`, with the resource's password. Replicas log in as `quorate_replica`,
+only over TLS. Quorate itself logs in as `quorate`, only over the Unix socket, with a password that is regenerated at
+each start.
 """
 
 from __future__ import annotations

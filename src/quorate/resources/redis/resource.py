@@ -1,8 +1,7 @@
 """The resource type Redis: one primary, which clients use, and replicas on other nodes.
 
-Redis replication is asynchronous, and no setting can change that. So this type cannot guarantee that an acknowledged
-write survives, and says so in its manifest. It does rank the replicas reliably: the cluster never prefers a stale
-replica just because it has been running longer (`redis.state`).
+Redis replication is always asynchronous, so a failover can lose acknowledged writes. Replicas are ranked for promotion
+by a version counter stored with the data (`redis.state`), because the replication offset resets on each restart.
 """
 
 from __future__ import annotations
@@ -170,7 +169,7 @@ class Redis(ReplicatedType):
             await self._server.follow(primary.address if primary is not None else None, plaintext=plain)
 
     async def _is_connected(self, state: RedisState | None) -> bool:
-        """Return False if the standby reports that its link is down. `state` is None in its first full resync."""
+        """Return False if the standby's link to the primary is down. If `state` is None, ask Redis with INFO."""
         if state is not None:
             return state.is_synchronized or state.is_resyncing
         try:
@@ -180,7 +179,7 @@ class Redis(ReplicatedType):
         return "master_link_status:up" in info or "master_sync_in_progress:1" in info
 
     async def _check_access(self, state: RedisState | None) -> None:
-        """Renew the credentials, and migrate to TLS. Errors are only recorded, so the position is still reported."""
+        """Renew the credentials, and switch plaintext replication to TLS. Errors are recorded, not raised."""
         server, primary = self._server, self._followed
         if primary is not None and await self._is_connected(state):
             self._connected_s = running_time_s()
@@ -291,7 +290,7 @@ class Redis(ReplicatedType):
         return await self._read_mark(written)
 
     async def _read_mark(self, written: RedisState) -> RedisState:
-        """Read the state back after writing the version counter. A client may already have overwritten it."""
+        """Read and remember the server's state after Quorate has stored a new version counter in Redis."""
         state = await self._server.state()
         if state is None:
             raise ResourceFailed("Redis does not respond any more")

@@ -157,7 +157,7 @@ class Server:
         return fault and f"Redis {fault}"
 
     async def _prepare(self) -> bool:
-        """Check the binaries and the data directory. Return True if replication requires TLS, as for new data."""
+        """Check the binaries and the data directory. Return False if old data still allows plaintext replication."""
         result = await self._call(shell_command(PREPARE_SCRIPT, self.settings.data_directory))
         if result.exit_code == EXIT_NO_TLS_SUPPORT:
             raise CannotComeOnlineHere(

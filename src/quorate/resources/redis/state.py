@@ -1,13 +1,11 @@
-"""A Redis server's replication state, kept in a Redis function that is persisted and replicated with the data.
+"""Tracks how recent a Redis server's data is, so that the newest replica can be promoted.
 
-The replication offset starts over after each restart, so it cannot rank replicas. The function therefore holds a
-dataset id, the *generation*, which increases with each promotion, and the *mark*, a version counter. The primary
-increments the mark about once a second if the data has changed. A function is used because `FLUSHALL` deletes keys, but
-not functions.
+The replication offset resets on each restart, so Quorate stores its own values: a dataset id, the *generation*
+(increased at each promotion), and the *mark* (increased about once a second while the data changes). They are kept in a
+Redis function, which is persisted and replicated with the data, but survives `FLUSHALL`.
 
-If the function is deleted or replaced, the state is *lost*, on the replicas too. The primary writes it again. Until
-then, a server reports only a lower bound of its position, so it never wins against a newer replica that knows its
-state.
+If a client deletes or replaces the function, the primary writes it again. Until then, a server without the function
+reports only a lower bound of its position, so it is never preferred to a newer replica.
 """
 
 from __future__ import annotations
@@ -71,11 +69,11 @@ class RedisState(LocalValue, kw_only=True):
 
     @property
     def stamp(self) -> tuple[str, int, int]:
-        """Return the dataset id and the two version counters, which only the cluster may change, on the primary."""
+        """Return (dataset id, generation, mark): the data's identity and version, as Quorate stored them in Redis."""
         return self.data, self.generation, self.mark
 
     def is_valid_successor_of(self, previous: RedisState) -> bool:
-        """Return False if the dataset id changed or its version went back under one primary, which is tampering."""
+        """Return False if, with the same replication ID, the dataset id has changed or the version has decreased."""
         return self.replid != previous.replid or (self.data == previous.data and self.stamp >= previous.stamp)
 
     def store_command(self) -> tuple[str, ...]:
@@ -95,7 +93,7 @@ def parse_state(text: str) -> RedisState | None:
 
 
 def infer_lost_state(details: str, known: RedisState | None, stored_identity: str) -> RedisState | None:
-    """Estimate the state of a server whose function `quorate_state` is gone, from its INFO output `details`.
+    """Estimate a server's state from its INFO output `details`, after Quorate's state function was deleted.
 
     The position is a lower bound. Return None if the server may have lost its data too. `known` is the last valid state
     since the server started. `stored_identity` is the dataset id that was saved in the data directory.

@@ -1,10 +1,9 @@
-"""Migrates Redis replication from plaintext to TLS during a rolling upgrade of Quorate (decision 0226).
+"""Migrates Redis replication from plaintext to TLS during a rolling upgrade (decision 0226).
 
-A Redis server that Quorate's release 2 has started has no TLS, and replicates with the clients' password. A newer
-server does the same only if release 2 created its data, and only until the dataset is marked as TLS-only (*secured*).
-The primary sets that mark once no replica has connected without TLS for some time, and it reaches the replicas through
-replication. This is irreversible. So an attacker cannot make such a replica send the clients' password, for example by
-blocking the TLS port.
+Under Quorate release 2, Redis replicates in plaintext, with the clients' password. Newer releases allow that only for a
+dataset that release 2 created, and only until the dataset is marked TLS-only. The primary sets the mark after a grace
+period without plaintext replicas. The mark is replicated and permanent, so an attacker cannot later obtain the password
+by blocking the TLS port.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ CONNECTION_TIMEOUT_S: Final = 0.5
 
 
 class TlsMigration:
-    """Decides whether a Redis server must still replicate without TLS, for peers from before an upgrade."""
+    """Decides whether a Redis server must replicate without TLS, because a peer is not upgraded yet."""
 
     def __init__(self, server: Server) -> None:
         self._server = server

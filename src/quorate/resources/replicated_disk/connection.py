@@ -1,6 +1,6 @@
 """Set the shared secret of a DRBD connection through generic netlink (linux/drbd_genl.h).
 
-drbdsetup accepts the secret only as an argument, which every user can read. With it, a user could read the disk.
+drbdsetup takes the secret only on its command line, where any user could see it and use it to read the disk.
 """
 
 from __future__ import annotations

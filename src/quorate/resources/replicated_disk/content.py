@@ -1,7 +1,6 @@
-"""Describes what is on a node's backing disk, and decides whether the resource may overwrite it.
+"""Describes the content of a DRBD backing disk, and decides whether the disk may be overwritten.
 
-DRBD keeps its internal metadata at the end of the disk. It identifies each data generation by a UUID, and keeps a
-history of earlier ones.
+DRBD's metadata is at the end of the disk, and has the UUIDs of the current and earlier data generations.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ UUID_JUST_CREATED: Final = 4
 
 
 class GenerationIds(Value, frozen=True, kw_only=True):
-    """DRBD's generation identifiers (UUIDs) for one disk, without the role bit."""
+    """The UUIDs with which DRBD identifies the current and earlier generations of a disk's data."""
 
     current: int = UUID_JUST_CREATED
     base: int = 0
@@ -63,7 +62,7 @@ class DiskContent(LocalValue, kw_only=True):
 
     @property
     def is_empty(self) -> bool:
-        """Return True if the disk has no known kind of data."""
+        """Return True if the disk has no signature (such as a file system's) and no DRBD data."""
         return not self.signatures and (self.metadata is None or self.metadata.ancestry.current == UUID_JUST_CREATED)
 
 
@@ -78,7 +77,7 @@ def parse_metadata(block: bytes) -> DrbdMetadata | None:
 
 
 def foreign_data_problem(content: DiskContent) -> str:
-    """Return an error message if the disk has existing data that must not be overwritten, or "" if empty."""
+    """Return an error message if the disk has data that must not be overwritten, or "" if the disk is empty."""
     if content.is_empty:
         return ""
     if content.metadata is not None:
@@ -89,14 +88,13 @@ def foreign_data_problem(content: DiskContent) -> str:
 def choose_resync(
     content: DiskContent, device: str, source: DrbdMetadata, *, has_failed: bool, takes_over: bool
 ) -> Literal["changes", "everything"]:
-    """Choose a partial (`changes`) or full (`everything`) DRBD resync from the disk that `source` describes.
+    """Choose a partial (`changes`) or full (`everything`) DRBD resync of the local disk from `source`.
 
-    Raise CannotComeOnlineHere if the local disk must not be overwritten. `has_failed` is True if it has reported an
-    error, or if an earlier attempt to prepare it was interrupted.
+    Raise CannotComeOnlineHere if the local disk is too small or must not be overwritten. `has_failed` is True after an
+    I/O error on the local disk, or an interrupted reset of its metadata.
 
-    The choice is not left to DRBD, which refuses unrelated data forever. And for distantly related data, it resyncs
-    only the blocks in its bitmap, although others differ too. So a partial resync is used only where the bitmap is
-    complete.
+    A partial resync is chosen only if DRBD's bitmap covers every block that differs. Left to itself, DRBD would trust
+    an incomplete bitmap, and would never resync a disk with unrelated data.
     """
     if content.usable_bytes < source.size_bytes:
         raise CannotComeOnlineHere(

@@ -1,4 +1,4 @@
-"""The interface through which Replicated Disk controls DRBD and the backing disk. Simulations use a fake."""
+"""The interface to a DRBD device and its backing disk. Simulations replace the device with a fake."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class DrbdDevice(Protocol):
         ...
 
     def is_misconfigured(self) -> bool:
-        """Return True if the device is up with a disk or minor number that differs from the current properties."""
+        """Return True if the device is up with another backing disk or minor number than is now configured."""
         ...
 
     def disk_hang(self) -> str:
@@ -34,7 +34,7 @@ class DrbdDevice(Protocol):
         ...
 
     async def content(self) -> DiskContent:
-        """Read the backing disk's size, metadata and signatures. Raise if it is in use. DRBD must be down."""
+        """Read the backing disk's size, metadata and signatures. Raise if the disk is in use, even by DRBD."""
         ...
 
     async def metadata(self) -> DrbdMetadata | None:
@@ -42,11 +42,11 @@ class DrbdDevice(Protocol):
         ...
 
     async def prepare(self, identity: int, *, keeps_data: bool) -> None:
-        """Write the dataset id into the DRBD metadata, recreating that unless `keeps_data`. DRBD must be down."""
+        """Write the dataset id to the DRBD metadata, which is reset unless `keeps_data`. DRBD must be down."""
         ...
 
     async def read_state(self) -> PersistedReplicaState:
-        """Read the replica's state file. It says "failed" after a write error, as the peer may have that write."""
+        """Read the replica's state file. After a disk error, the state is "failed": a write may be missing."""
         ...
 
     async def write_state(self, state: PersistedReplicaState) -> None:
@@ -58,7 +58,7 @@ class DrbdDevice(Protocol):
         ...
 
     async def down(self) -> None:
-        """Take the device down. If it is in use, kill its users and make all further I/O fail."""
+        """Take the device down. If processes still use the device, kill them and make all further I/O fail."""
         ...
 
     async def connect(self, own: str, peer: str, port: int, secret: str, *, discard_my_data: bool = False) -> None:
@@ -78,7 +78,7 @@ class DrbdDevice(Protocol):
         ...
 
     async def promote(self, *, is_first: bool = False) -> None:
-        """Promote the device to Primary. With `is_first`, declare a disk with new metadata UpToDate (`--force`)."""
+        """Promote the device to Primary. `is_first` adds `--force`, which a newly initialized disk needs."""
         ...
 
     async def demote(self) -> None:

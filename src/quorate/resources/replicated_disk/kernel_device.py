@@ -54,7 +54,7 @@ class _StoredState(Value, frozen=True, kw_only=True):
 
 
 class KernelDrbdDevice(DrbdDevice):
-    """Controls one DRBD device. `settings` returns the current properties, and `note` is the state file's path."""
+    """Controls one DRBD device. `settings` returns its configuration; `note` is the path of its state file."""
 
     def __init__(self, context: Context, settings: Callable[[], Settings], note: Path) -> None:
         self._context, self._current_settings, self._state_file = context, settings, note
@@ -185,9 +185,9 @@ class KernelDrbdDevice(DrbdDevice):
         await self._context.mounts.watch_disk(disk, settings.disk_timeout_ms, warn)
 
     def _create_markers(self) -> None:
-        """Create the marker files, and register the handler with the kernel.
+        """Create the flag files for DRBD's usermode helper script, and register the script with the kernel.
 
-        The handler is symlinked, because the kernel accepts only a short path and /run is mounted noexec.
+        The script is symlinked, because the kernel accepts only a short path and /run is mounted noexec.
         """
         self._markers.mkdir(0o700, parents=True, exist_ok=True)
         (self._markers / drbd.DETACHED_MARKER).touch()
@@ -315,7 +315,7 @@ async def _in_kernel(work: Callable[[], None]) -> None:
 
 @cache
 def _disk_executor(disk: str) -> DiskExecutor:
-    """Return the single I/O worker of a disk. A call that hangs forever would take down the whole resource host."""
+    """Return a disk's I/O thread, with a timeout. Otherwise a hung disk could get the whole process killed."""
     return DiskExecutor(disk, PROGRAM_TIMEOUT_S)
 
 

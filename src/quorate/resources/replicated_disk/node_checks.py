@@ -64,7 +64,7 @@ def content_checks(content: DiskContent, settings: Settings, node: str) -> tuple
 
 
 def existing_data_error(content: DiskContent) -> str:
-    """Return why the existing DRBD data on a disk cannot be adopted, or "" if it can."""
+    """Return why the cluster cannot take over the existing DRBD data on a disk, or "" if it can."""
     if content.metadata is None:
         return "take_over_from names this node, but the disk has no internal metadata of DRBD 8.4"
     if not content.metadata.is_up_to_date:

@@ -1,13 +1,13 @@
-"""The state that a DRBD primary shares with its standby through the cluster database, and their positions.
+"""The state that a DRBD primary shares with its standby through the cluster database.
 
-The replica with the highest *position* is promoted. Disk writes have no sequence numbers, so a position says only which
-replica has every acknowledged write. It is (generation, start count of the primary, rank), and the rank is:
+The replica with the highest *position* is promoted, because it has every acknowledged write. Disk writes have no
+sequence numbers, so a position is (promotion generation, number of primary starts, rank). From low to high:
 
-- `RANK_STANDBY`: a standby that has been in sync since this start of the primary.
-- `RANK_PRIMARY`: the primary. After its clean stop, also a standby that was in sync until the end.
+- `RANK_STANDBY`: a standby that has been in sync since the primary last started.
+- `RANK_PRIMARY`: the primary, or a standby that was in sync when the primary stopped cleanly.
 - `RANK_AHEAD_OF_PRIMARY`: a standby that received writes after the primary's disk had failed.
 
-So a previous primary that responds is chosen again, unless it stopped cleanly or has lost its disk.
+So a reachable previous primary is promoted again, unless it stopped cleanly or has lost its disk.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class ConnectionOffer(Value, frozen=True, kw_only=True):
 
 
 class PairState(Value, frozen=True, kw_only=True):
-    """The state that the two DRBD replicas share through the cluster database. Only the owner can write it."""
+    """The state that two DRBD replicas share in the cluster database. Only the group's owner can write it."""
 
     identity: int = 0
     """The id of the dataset that the other fields describe. A restore of the cluster database can bring back an old
@@ -46,11 +46,11 @@ class PairState(Value, frozen=True, kw_only=True):
     invitation: ConnectionOffer | None = None
 
     def position_of(self, address: str, recorded: DiskPosition, *, has_diverged: bool) -> DiskPosition:
-        """Return the position by which the up-to-date DRBD replica at `address` is ranked for promotion.
+        """Return the position that ranks the up-to-date DRBD replica at `address` for promotion.
 
-        `recorded` is its position from when it was last primary. `has_diverged` is True if DRBD's bitmap has blocks
-        that only this replica has. On a standby, that happens only if the primary's disk has failed. The primary
-        records that too, but can lose power first.
+        `recorded` is the position that the replica saved when it was last primary. `has_diverged` is True if the
+        replica has blocks that its peer lacks. A standby with such blocks outranks the primary, whose disk must have
+        failed. The primary may have lost power before recording that failure.
         """
         if address != self.standby or self.position <= recorded:
             return recorded
@@ -61,7 +61,7 @@ class PairState(Value, frozen=True, kw_only=True):
         )
 
     def offer_without_resync(self, addresses: set[str], position: DiskPosition) -> ConnectionOffer | None:
-        """Return the stored connection parameters if both replicas are at `position` (no resync), or else None."""
+        """Return the parameters for connecting without a resync, or None unless both replicas are at `position`."""
         found = self.invitation
         if found is None or found.ancestry is not None or {found.source, found.target} != addresses:
             return None

@@ -1,4 +1,4 @@
-"""The part of Replicated Disk that primary and standby share: position tracking, connecting and teardown."""
+"""The code that the primary and the standby of a DRBD disk share: ranking for promotion, connecting, teardown."""
 
 from __future__ import annotations
 
@@ -82,9 +82,9 @@ class DiskReplica(ReplicatedType):
 
     @override
     def must_start_alone(self) -> bool:
-        """Return True if this replica must be promoted without waiting for the standby, which needs a resync.
+        """Return True if this replica must be promoted without waiting for its peer, which needs a resync.
 
-        That is always the case, unless the last primary stopped cleanly while both disks were in sync.
+        The peer always needs a resync, unless the last primary stopped cleanly while both disks were in sync.
         """
         return self._must_start_alone
 
@@ -94,10 +94,10 @@ class DiskReplica(ReplicatedType):
         return self._problem or self.device.disk_hang()
 
     async def _status_of_primary(self) -> DrbdStatus:
-        """Return the primary's DRBD status. If its device or disk is broken, report that and raise ResourceFailed.
+        """Return the primary's DRBD status. Report a broken device or disk, and raise ResourceFailed.
 
-        The standby must not be reported as lost in that case. Otherwise the cluster would record that only this replica
-        is in sync, and the standby could not take over.
+        Raising keeps the caller from reporting the standby as lost. The cluster would then consider only the broken
+        primary in sync, and the standby could not take over.
         """
         status, hang = self.device.status(), self.device.disk_hang()
         if hang and status is not None and status.is_in_sync and not self._is_standalone:  # the standby has every write
@@ -114,13 +114,13 @@ class DiskReplica(ReplicatedType):
         raise ResourceFailed(reason)
 
     async def _record_disk_failure(self, status: DrbdStatus) -> None:
-        """Mark this replica as failed, unless it has the only up-to-date disk, which cannot have missed a write."""
+        """Record a disk failure in the state file, unless the primary ran alone and so has the only current data."""
         if not self._is_standalone or status.peer_disk == "UpToDate":
             await self.device.write_state("failed")
 
     @override
     async def terminate(self) -> None:
-        """Force the device down immediately. Programs that still use it are killed."""
+        """Force the DRBD device down immediately, and kill the programs that still use the device."""
         status = self.device.status()
         if status is not None and not status.has_disk:
             await self._record_disk_failure(status)

@@ -1,11 +1,10 @@
-"""The resource type Replicated Disk. Decision 0267 gives the reason for each rule.
+"""The resource type Replicated Disk (DRBD). Decision 0267 gives the reasons for these rules:
 
-1. A primary that loses its standby suspends I/O. It resumes only after the cluster has recorded that it runs alone.
-2. A shared secret is valid for one connection. So a standby rejoins only through `rebuild`, while the cluster does not
-   consider it in sync.
+1. A primary that loses its standby suspends I/O until the cluster has recorded the standby as out of sync.
+2. Each DRBD shared secret is used once. So a lost standby rejoins only through `rebuild`, while marked out of sync.
 3. A connection is always dropped without notifying the peer.
-4. A primary increases its position, which ranks it for promotion, before it starts (`pair`).
-5. A replica whose disk has failed has no position until it has completed a full resync.
+4. Before its promotion, a replica raises its *position*, the value that ranks replicas in a failover (see `pair`).
+5. A replica whose disk has failed cannot be promoted until it has completed a full resync.
 """
 
 from __future__ import annotations
@@ -34,7 +33,7 @@ DEMOTE_ATTEMPTS: Final = 20
 
 
 class ReplicatedDisk(DiskStandby):
-    """This node's replica of one disk. Adds initialization and the primary role to `DiskStandby`."""
+    """A DRBD disk resource on one node. Extends `DiskStandby` with initialization and the primary role."""
 
     manifest: ClassVar[Manifest] = MANIFEST
 
@@ -47,7 +46,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def has_data(self) -> bool:
-        """Return True if this node's disk was initialized by the resource, or if `take_over_from` names this node."""
+        """Return True if the local disk is initialized, or `take_over_from` selects this node's existing data."""
         is_named = self.read_settings(Settings).takes_over_from(self.context.node)
         return is_named or isinstance(await self.device.read_state(), tuple)
 
@@ -93,7 +92,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def online(self) -> None:
-        """Promote the DRBD device: connected to the in-sync standby, or standalone if the cluster allows that."""
+        """Promote the DRBD device. If replication must be synchronous, connect to the standby first."""
         promotion, device = self.promotion, self.device
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
@@ -129,7 +128,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
-        """Let writes continue after the loss of the standby only if `copies` is 0. Return the primary's position."""
+        """Let the primary write without its standby only if `copies` is 0. Return its replication position."""
         status = await self._status_of_primary()
         assert self._primary_position is not None
         self._allow_standalone(not copies)
@@ -139,9 +138,9 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
-        """Return the standby's position by node name if it is in sync, or else an empty mapping.
+        """Return {node name: replication position} for an in-sync standby, or {} if there is none.
 
-        A standalone primary also publishes connection parameters here, so that the standby can resync.
+        If the primary runs alone, also publish the connection parameters that the standby needs for a resync.
         """
         status, peer = await self._status_of_primary(), self._peer
         if status.is_connected and self._offer is not None:
@@ -157,7 +156,7 @@ class ReplicatedDisk(DiskStandby):
         return {}
 
     async def _record_standby(self, peer: Replica, *, is_in_sync: bool) -> Mapping[str, tuple[int, ...]]:
-        """Withdraw the connection offer. Store an in-sync standby's position before reporting it."""
+        """Unpublish the connection parameters. If the standby is in sync, store and return its position."""
         assert self._primary_position is not None
         if not is_in_sync:
             await self._write_pair(replace(self._pair or PairState(), invitation=None))
@@ -188,7 +187,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the device is primary, and has its disk."""
+        """Return True if the DRBD device is Primary and its backing disk is attached."""
         return (await self._status_of_primary()).is_primary
 
     @override

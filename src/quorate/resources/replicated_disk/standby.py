@@ -41,14 +41,14 @@ class DiskStandby(DiskReplica):
 
     @override
     async def fits(self) -> bool:
-        """Return False if this disk needs a resync: it is not up to date, or the primary has continued without it."""
+        """Return False if this standby needs a resync, because its disk is stale or the primary went on alone."""
         if self._is_rebuilt:  # the cluster must learn of each rebuild before it orders the next one
             self._is_rebuilt = False
             return True
         return await self._follow()
 
     async def _follow(self) -> bool:
-        """Connect if no resync is needed. Return False if one is."""
+        """Connect to the primary if possible without a resync. Return False if a resync is needed."""
         if self.device.is_misconfigured():
             await self.terminate()
         position, status = await self._own_position(), self.device.status()
@@ -62,7 +62,7 @@ class DiskStandby(DiskReplica):
 
     @override
     async def rebuild(self, primary: Replica) -> None:
-        """Resync this disk from the primary, using the connection parameters that it has published, and wait."""
+        """Resync this disk from `primary`, and return when the disk is in sync."""
         self._primary = None
         await self.terminate()
         try:

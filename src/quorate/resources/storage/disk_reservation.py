@@ -1,4 +1,4 @@
-"""The property `reservation` of resource types that use shared disks."""
+"""SCSI-3 reservations of shared disks, and the resource property `reservation` that configures them."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ RESERVATION_PROPERTY: Final = PropertyDefinition(
 
 
 async def reserve_disk(context: Context, disk: str, mode: ReservationMode) -> None:
-    """Take a SCSI-3 reservation on a disk, as `mode` demands. Raise ResourceProblem if it must not be used."""
+    """Take a SCSI-3 reservation unless `mode` is `off`. Raise ResourceProblem if the disk must not be used."""
     if mode == "off":
         return
     try:

@@ -1,11 +1,11 @@
-"""The base class of resource types that export a directory of a shared disk through a dedicated server.
+"""The base class of resource types that export a directory of a shared disk over NFS or SMB.
 
-The server starts before the group has its virtual IP, and stops after the address is removed. So a client that reaches
-the address always finds the server. The server's persistent state is on the shared disk, and moves with it. Its
-configuration is not: an NFS client can reach every file on the disk that its user may access, and the servers run as
-root.
+Each share has its own server, which starts before the group's virtual IP is added and stops after it is removed. So a
+client that reaches the virtual IP always finds a server. Several servers on one node can use the same port if each
+binds only its own virtual IP.
 
-If each server binds only its group's address, several groups on one node can use the same port.
+The server's persistent state is on the shared disk. The configuration file is kept off that disk, because the server
+runs as root and NFS clients can reach files outside the exported directory.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class FileShare(SandboxedService):
 
     @abstractmethod
     def _command(self, configuration: str) -> tuple[str, ...]:
-        """Return the command that runs the server in the foreground. `configuration` is the path of its file."""
+        """Return the command that runs the server in the foreground with the config file `configuration`."""
 
     async def _environment(self) -> dict[str, str]:
         return {}
@@ -146,7 +146,7 @@ class FileShare(SandboxedService):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the file server responds. While the node lacks the virtual IP, listening is enough."""
+        """Return True if the file server responds. While the node lacks the virtual IP, only check the port."""
         if self._sandbox is None:
             return False
         if not self._sandbox.running:

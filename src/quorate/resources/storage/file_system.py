@@ -1,13 +1,12 @@
-"""The resource type File System: a file system that moves with its group (behaviours 04 §9.3, Physical Disk).
+"""The resource type File System: a mount that moves with its group (behaviours 04 §9.3, Physical Disk).
 
-Only one node may use the disk at a time, because two writers would corrupt it. When a node's lease expires, the
-sentinel immediately blocks all further writes. But it is unknown whether an unreachable node is still writing. So the
-group fails over only once that node is confirmed to be off (decision 0063).
+Two writers would corrupt the disk. So when a node's lease expires, the node's supervisor process (the sentinel) blocks
+all writes. Other nodes cannot verify that, so the group fails over only once an unreachable owner is confirmed to be
+off (decision 0063).
 
-If the disk supports SCSI-3 reservations, the disk itself also rejects writes from other machines (decision 0172).
+A disk with SCSI-3 reservations also rejects writes from other machines (decision 0172).
 
-The file system can also be a network file system (NFS, SMB, SFTP). The kernel cannot shut such a file system down, so
-the sentinel force-unmounts it when the lease expires.
+Writes to a network file system (NFS, SMB, SFTP) cannot be blocked, so the sentinel force-unmounts it instead.
 """
 
 from __future__ import annotations
@@ -95,7 +94,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of a File System, as typed values."""
+    """The type-specific properties of a File System, as typed values."""
 
     device: str
     mount_point: str
@@ -201,9 +200,9 @@ class FileSystem(ResourceType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the file system is mounted and writable, its server responds, and its disk is reserved.
+        """Return True if the file system is mounted and writable. Otherwise raise ResourceFailed.
 
-        Otherwise, raise ResourceFailed with the reason.
+        Also check the server of a network file system, and the SCSI reservation of a disk.
         """
         settings = self.read_settings(Settings)
         if problem := await self._problem():

@@ -1,11 +1,11 @@
-"""The resource type LVM Volume Group: logical volumes on shared disks, which move with their group.
+"""The resource type LVM Volume Group: logical volumes on shared disks, active on one node at a time.
 
-LVM records a machine's *system ID* in a volume group. LVM on all other machines then ignores the volume group, even at
-boot. `online` replaces the previous owner's system ID. That is only a label, not fencing: the resource's group fails
-over only once the previous owner is confirmed to be off (decisions 0063 and 0172).
+`online` writes this node's LVM *system ID* into the volume group, so LVM on other machines ignores the volume group,
+even at boot. That is not fencing: a failover still waits until the previous owner is confirmed to be off (decisions
+0063 and 0172).
 
-A tag marks the volume group as belonging to this resource. Without it, the volume group may belong to a machine outside
-the cluster, or hold this node's root file system. So the first start runs extra checks.
+The first start checks that the volume group is not in use, for example by a machine outside the cluster or as this
+node's root file system. An LVM tag then marks the volume group as belonging to the resource.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ QUIET_LVM_SCRIPT: Final = read_script(__file__, "quiet-lvm")
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of an LVM Volume Group, as typed values."""
+    """The type-specific properties of an LVM Volume Group, as typed values."""
 
     volume_group: str
     previous_system_id: str
@@ -124,7 +124,7 @@ class _Report(msgspec.Struct, frozen=True):
 
     @property
     def supported(self) -> list[str]:
-        """The names of the logical volumes that this type activates."""
+        """The names of the linear and striped logical volumes. Other layouts are never activated."""
         return [volume.lv_name for volume in self.lv if volume.lv_layout in SUPPORTED_LV_LAYOUTS]
 
 
@@ -175,7 +175,7 @@ class LvmVolumeGroup(ResourceType):
             self.context.log(f"only linear and striped logical volumes are activated, but not {words}", level="warning")
 
     async def _claim(self, report: _Report) -> None:
-        """Claim the disks for this resource, or raise ResourceProblem. LVM lists a missing disk as `[unknown]`."""
+        """Register the disks as used by this resource, skipping missing ones. Raise ResourceProblem."""
         try:
             await self.context.mounts.claim([disk.pv_name for disk in report.pv if disk.pv_name.startswith("/")])
         except DeviceMissing as problem:
@@ -211,7 +211,7 @@ class LvmVolumeGroup(ResourceType):
     async def terminate(self) -> None:
         """Deactivate the logical volumes.
 
-        If the lease has expired, they stay active. But nothing writes to them, and the next `online` deactivates them.
+        Without a lease, LVM cannot be run, so the volumes stay active but unused until the next `online`.
         """
         try:
             await self.offline()

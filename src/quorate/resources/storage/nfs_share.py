@@ -1,10 +1,10 @@
 """The resource type NFS Share: a directory that is exported over NFSv4 (behaviours 04 §9.3).
 
-The server is nfs-ganesha, which runs in user space. It is killed with its sandbox, so its disk can be unmounted
-immediately. The kernel's NFS server would outlive every process of the resource.
+The server is nfs-ganesha, which runs in user space. Unlike the kernel's NFS server, it can be killed, so that the disk
+can be unmounted immediately.
 
-The server records on the disk which clients have open files. After a failover, it gives them a grace period to reclaim
-their files and locks. During that period, no other files can be opened.
+The server records on the shared disk which clients have open files. After a failover, these clients get a grace period
+to reclaim their files and locks. No other files can be opened during the grace period.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of an NFS Share, as typed values."""
+    """The type-specific properties of an NFS Share, as typed values."""
 
     directory: str
     clients: list[str]
@@ -136,16 +136,16 @@ EXPORT {{
 
 
 def _flusher_setting() -> str:
-    """Return the setting without which nfs-ganesha 6 exits in a container, or "" for older releases."""
+    """Return the config line that nfs-ganesha 6 needs in a container, or "" if this version lacks the option."""
     name, program = "allow_set_io_flusher_fail", shutil.which("ganesha.nfsd")
     return f"{name} = true;" if program and name.encode() in Path(program).read_bytes() else ""
 
 
 def _bind_setting(address: str) -> str:
-    """Return the setting that binds the server to this address, or "" for all addresses.
+    """Return the nfs-ganesha config line that binds the server to `address`, or "" for all addresses.
 
-    If the kernel has IPv6, nfs-ganesha ignores an IPv4 address unless it is written as an IPv4-mapped IPv6 address. It
-    accepts such an address only if the node has at least one IPv6 address.
+    If the kernel has IPv6, nfs-ganesha needs an IPv4 address in IPv4-mapped IPv6 form. That form works only if the node
+    has at least one IPv6 address.
     """
     if not address:
         return ""

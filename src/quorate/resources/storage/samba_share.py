@@ -1,7 +1,7 @@
 """The resource type Samba Share: a directory that is shared over SMB (behaviours 04 §9.3).
 
-The clients' user names and passwords are a secret property, so every node has them. Each name must also be a system
-user on the node, because the files on the disk are owned by users.
+The SMB user names and passwords are stored in a secret property of the resource, so every node has them. Each SMB user
+also needs a Unix account on the node, to own files on the disk.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ MANIFEST: Final = Manifest(
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """The private properties of a Samba Share, as typed values."""
+    """The type-specific properties of a Samba Share, as typed values."""
 
     directory: str
     share_name: str

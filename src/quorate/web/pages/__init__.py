@@ -1,1 +1,1 @@
-"""View models: these functions turn the daemon's responses into page content, and know nothing of HTTP."""
+"""View models: functions that turn API responses into the content of console pages, independent of HTTP."""

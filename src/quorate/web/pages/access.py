@@ -204,7 +204,7 @@ def _changed_options(wanted: NewFenceDevice, before: NewFenceDevice | FenceDevic
 
 
 def _parse_parameters(text: str) -> tuple[dict[str, str], tuple[Problem, ...]]:
-    """Secrets are rejected here, because they have a separate field."""
+    """Parse fence agent parameters (NAME=VALUE). Secrets are errors, because they have their own form field."""
     try:
         words = shlex.split(text)
     except ValueError:  # the user is still typing a quoted value

@@ -48,7 +48,7 @@ class AlertRow(LocalValue):
 
 
 class AlertsPage(LocalValue):
-    """The content of the alerts page: the receivers with their targets, and the latest alerts."""
+    """The content of the alerts page: the alert receivers with their destinations, and the latest alerts."""
 
     receivers: tuple[tuple[AlertReceiverView, str], ...]
     alerts: tuple[AlertRow, ...]
@@ -126,7 +126,7 @@ def _options(wanted: NewAlertReceiver, current: NewAlertReceiver) -> Iterator[st
 
 
 def _fields(wanted: NewAlertReceiver, stored: Collection[str] = ()) -> tuple[FormField, ...]:
-    """`stored` holds the names of the secrets that are already set."""
+    """Return the form fields of an alert receiver. `stored` names the secrets that are already set."""
     mode, server_hint = wanted.mode, "HOST:PORT; empty: that of the node that sends the alert"
     users = {"mail": "User at the mail server", "command": "User who runs the program"}
     return (

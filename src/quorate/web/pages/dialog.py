@@ -280,9 +280,9 @@ def cluster_dialog(here: str, verb: str) -> Dialog | None:
 
 
 def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
-    """Return the URL path of the dialog that undoes a change in the history, or "" if it cannot be undone.
+    """Return the URL path of the dialog that undoes a past change, or "" if it cannot be undone.
 
-    Groups that the change moved can go back if they have not moved since and their previous node is up.
+    A group's move can be undone only if the group has not moved again and its previous node is up.
     """
     if past.objects:
         return f"/changes/{past.revision}/revert"

@@ -1,4 +1,4 @@
-"""The drills page: injected failures, and the downtime that they caused."""
+"""The page for failover drills: failures that were injected as a test, and the downtime that they caused."""
 
 from __future__ import annotations
 

@@ -98,9 +98,9 @@ def has_node_columns(summary: ClusterSummary) -> bool:
 def group_list_page(
     summary: ClusterSummary, places: PlacementOptionsList | None, text: str, shown: str, after: str
 ) -> GroupListPage:
-    """Return the groups whose name, owner, state, address or resource type contains `text`.
+    """Return one page of the groups whose name, owner, state, address or resource type contains `text`.
 
-    `shown` is `unserved`, `at-risk`, `moved` or "" for all. The page starts after the group `after`.
+    `shown` filters by `unserved` (down), `at-risk` or `moved`; "" shows all. The page starts after the group `after`.
     """
     risky = groups_at_risk(summary)
     next_nodes = failover_targets(summary.forecast)
@@ -285,14 +285,14 @@ def _resource_row(summary: ClusterSummary, resource: ResourceView) -> ResourceRo
 
 
 def _first_value(resource: ResourceView) -> str:
-    """The first property that is set best identifies a resource, like its address or command."""
+    """Return the resource's first non-empty property value, typically its address or command."""
     return next((format_value(value) for value in resource.properties.values() if value not in (None, "", [])), "")
 
 
 def _dependency_layout(
     found: tuple[DependencyView, ...],
 ) -> tuple[tuple[str, ...], tuple[int, ...], tuple[tuple[int, int], ...]]:
-    """Return the resources in reverse start order, a diagram lane for each, and the dependency lines."""
+    """Lay out the dependency graph: return the resources (dependents first), their columns, and the edges."""
     needs = {one.resource: set(one.depends_on) for one in found}
     depth = dict[str, int]()
 

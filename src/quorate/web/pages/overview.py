@@ -42,7 +42,7 @@ MAX_PROBLEM_PANELS: Final = 2
 
 
 class SummaryCard(LocalValue):
-    """A summary card at the top of the page: a question, a short answer and one or two sentences."""
+    """A card at the top of the overview: a question about cluster health, a short answer, and details."""
 
     question: str
     answer: StatusIndicator
@@ -54,7 +54,7 @@ class SummaryCard(LocalValue):
 
 
 class PlacedGroup(LocalValue):
-    """A group in the overview's map of nodes and groups."""
+    """A group as shown under its node on the overview page."""
 
     name: str
     icon: str
@@ -64,7 +64,7 @@ class PlacedGroup(LocalValue):
 
 
 class NodeColumn(LocalValue):
-    """A node and its groups in the overview's map. For a down node, it shows where the groups moved."""
+    """A node and its groups on the overview page. For a node that is down, it shows where the groups moved."""
 
     name: str
     icon: str
@@ -99,7 +99,7 @@ class Overview(LocalValue):
 
 
 def intentionally_stopped_groups(status: ClusterStatus) -> tuple[str, ...]:
-    """Return the groups whose desired state is offline, if there are few enough to list by name."""
+    """Return the names of the groups whose desired state is offline, or () if there are too many to list."""
     names = tuple(group.name for group in status.groups if group.desired_state == "offline")
     return names if len(names) <= MAX_LISTED_OFFLINE_GROUPS else ()
 

@@ -1,7 +1,7 @@
-"""Pagination of long lists.
+"""Cursor-based pagination of long lists.
 
-A page's URL names the last object of every earlier page. So each page starts at the same object, even if objects are
-created or deleted on other pages.
+A page's URL has one cursor for each earlier page: the name of that page's last object. So page boundaries stay fixed
+when objects are created or deleted.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ class PreflightFindings(LocalValue):
     """The nodes that timed out."""
 
     def for_setting(self, setting: str) -> tuple[PreflightFinding, ...]:
-        """Return the findings for one setting. Passed checks are reported only if none failed."""
+        """Return one setting's failed checks. If all its checks passed, return one finding that summarizes them."""
         about = [check for check in self.checks if check.property == setting]
         if failures := [check for check in about if not check.passed]:
             return tuple(map(_finding, failures))

@@ -54,7 +54,7 @@ class LogExcerpt(LocalValue):
 
 
 class ProblemPanel(LocalValue):
-    """The box at the top of an object's page that explains a problem. It is red if `sign` is `fail`."""
+    """The box at the top of an object's page that explains a problem. The box is red if `icon` is `fail`."""
 
     icon: str
     headline: str
@@ -81,7 +81,7 @@ def log_excerpt(clock: DisplayClock, resource: ResourceView, found: ResourceLog 
 
 
 def failed_resource(resources: Iterable[ResourceView]) -> ResourceView | None:
-    """Return the resource whose log best explains a problem: one that failed itself and has not recovered."""
+    """Return a resource that cannot stop, or else one that has failed and should be online, or else None."""
     failed = (one for one in resources if one.last_failure and one.state != "online")
     stuck = (one for one in resources if one.state == "unable_to_stop")
     return next(stuck, None) or next((one for one in failed if one.desired_state == "online"), None)
@@ -95,7 +95,7 @@ def concerns_group_resource(problem: Problem, group: GroupView) -> bool:
 def group_panel(
     summary: ClusterSummary, group: GroupView, found: GroupExplanation, log: LogExcerpt | None
 ) -> ProblemPanel | None:
-    """Return the problem panel of a group that has a problem or would not survive a node failure, or None."""
+    """Return a group's problem panel, or None if the group is healthy and would survive a node failure."""
     since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
     remedies, failed = tuple(map(parse_remedy, found.what_would_help)), failed_resource(group.resources)
     if failed is not None or not (is_online_or_stopped(group) or is_in_transition(group)):

@@ -1,6 +1,6 @@
-"""Suggested fixes, with buttons to the pages or dialogs that apply them.
+"""Suggested fixes for problems, with buttons that lead to the matching page or dialog.
 
-Explanations and problems mention CLI commands. The console replaces each command that it can run itself with a button.
+The daemon's suggestions mention CLI commands. Each command that the console supports is replaced with a button.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The dialogs that add a resource to a group, and that change a resource.
 
-Both show the resource type's settings. Secrets are set on the command line, so that no browser stores them.
+Both show the resource type's settings except secrets, which are set with the CLI so that no browser stores them.
 """
 
 from __future__ import annotations
@@ -70,9 +70,9 @@ def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: T
 def change_resource_dialog(
     here: str, resource: ResourceView, chosen: TypeView | None, common: Sequence[PropertyView], form: Form
 ) -> Dialog:
-    """Return the dialog that changes a resource. `chosen` is its type, if this node has that type.
+    """Return the dialog that changes a resource. `chosen` is the resource type, or None if not installed here.
 
-    Of the settings that every resource has (`common`), the dialog shows only those of the health check.
+    `common` holds the settings that every resource has. Of these, only the health check settings are shown.
     """
     checks = [one for one in common if one.name.startswith("health_check")]
     texts = entered_settings("resource", checks, form)
@@ -149,7 +149,7 @@ def _node_text(current: Mapping[str, PropertyValue]) -> str:
 def _changed_node_values(
     chosen: TypeView | None, text: str, current: Mapping[str, PropertyValue]
 ) -> dict[str, PropertyValue]:
-    """Return the per-node values in `text` that differ from the current ones. None removes a value."""
+    """Parse the per-node overrides (NAME@NODE=VALUE) in `text`. Return the changed ones, with None if removed."""
     try:
         words = shlex.split(text)
     except ValueError:  # the user is still typing a quoted value
@@ -182,7 +182,7 @@ def _text(one: TypePropertyView, form: Form, current: Mapping[str, PropertyValue
 def _entered_values(
     chosen: TypeView | None, form: Form, current: Mapping[str, PropertyValue]
 ) -> dict[str, PropertyValue]:
-    """None stands for the default."""
+    """Return the property values entered in the form. An empty field gives None, which selects the default."""
     return {one.name: parse_value(one.kind, _text(one, form, current)) for one in _editable_properties(chosen)}
 
 

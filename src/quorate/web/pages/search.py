@@ -47,7 +47,7 @@ def find_objects(status: ClusterStatus, text: str) -> tuple[SearchResult, ...]:
 
 
 def _objects_by_name(status: ClusterStatus) -> dict[str, SearchResult]:
-    """A resource with a unique name is also listed without its group prefix. Keys are lowercase."""
+    """Index all objects by lowercase name. A resource with a unique name is also indexed without its group."""
     objects = {found.name.casefold(): found for found in reversed(find_objects(status, ""))}
     counts = Counter(name.rpartition("/")[2] for name in objects)
     return {own: found for name, found in objects.items() if counts[own := name.rpartition("/")[2]] == 1} | objects
@@ -60,10 +60,9 @@ def find_page(text: str) -> str:
 
 
 def split_settings_query(status: ClusterStatus, text: str) -> tuple[SearchResult | None, str]:
-    """Return the object named in a settings search, and the rest of the text.
+    """Split a search text into the object that it names (or None) and the remaining words.
 
-    `web priority` searches the settings of the object `web`. Without an object's name, the cluster's settings are
-    meant.
+    `web priority` searches the settings of the object `web`. A text that names no object searches the cluster's.
     """
     words = text.split()
     objects = _objects_by_name(status)

@@ -1,4 +1,4 @@
-"""Formats and parses an object's settings for the console, and shows how changes altered them."""
+"""Formats and parses an object's settings for the console, including old and new values in the history."""
 
 from __future__ import annotations
 
@@ -78,10 +78,9 @@ class ValueChanges(LocalValue):
 
 
 def parse_value(kind: str, text: str) -> PropertyValue:
-    """Parse user input as a property value. Empty input means the default.
+    """Parse user input as a property value. Empty input gives None, which selects the default.
 
-    Text that cannot be parsed is returned unchanged, so that the cluster parses an amount such as `5 s` or reports the
-    error.
+    Other text that cannot be parsed here, such as `5 s`, is returned unchanged for the daemon to parse or reject.
     """
     if not text.strip():
         return None

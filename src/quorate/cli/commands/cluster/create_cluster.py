@@ -145,7 +145,7 @@ def _create_locally(session: Session, options: SetupOptions) -> None:
             echo_step(f"{progress.percent:3} %  {progress.phase}: done")
 
     def with_local_addresses(networks: Mapping[str, str]) -> dict[str, str]:
-        """Replace each subnet by the address of this machine in it."""
+        """Replace each subnet in `networks` with this machine's address in that subnet, if it has one."""
         in_subnet = {str(ipaddress.ip_interface(one).network): one for one in reversed(reachable_cidrs())}
         return {name: in_subnet.get(given, given) for name, given in networks.items()}
 

@@ -1,4 +1,4 @@
-"""The commands `quorate cluster group-set`, for group sets."""
+"""The `quorate cluster group-set` commands, for sets of groups that other groups wait for before they start."""
 
 from __future__ import annotations
 

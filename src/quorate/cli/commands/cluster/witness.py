@@ -1,6 +1,6 @@
-"""The commands `quorate witness`, which make this machine the witness host of clusters.
+"""The `quorate witness` commands, which make this machine a witness host.
 
-`node.witness.witness_host` runs the witness host.
+A witness host is not a node, but has a quorum vote in one or more clusters (`node.witness.witness_host`).
 """
 
 from __future__ import annotations

@@ -136,7 +136,7 @@ def _parse_time(text: str) -> float:
 
 
 def _print_recovery_target(target: RestoreTarget, plan: DatabaseJobStatus, archived_s: float) -> None:
-    """`archived_s` is 0 unless the primary has just archived all commits."""
+    """Print where the restore ends. `archived_s` is when the primary archived all commits, or 0 if it did not."""
     if target.name:
         echo(f"The restore ends at the restore point {target.name}.")
     elif target.time_s:

@@ -312,7 +312,7 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
 
 
 def _is_evicted() -> bool:
-    """Check the state directory, because after an eviction no daemon is left to respond."""
+    """Return True if this machine's files show that its node was evicted. No daemon is left to ask then."""
     file_paths = FilePaths.from_environment()
     return not file_paths.identity.exists() and not is_locked(file_paths.sentinel_lock)
 

@@ -1,7 +1,6 @@
 """The commands `quorate resource create`, `set` and `copy`.
 
-Each common property has its own option, whose name is the name of the property in Quorate or in WSFC. The properties of
-a resource type are set with `--set`.
+Each property that all resources have is an option of its own. Type-specific properties are set with `--set`.
 """
 
 from __future__ import annotations

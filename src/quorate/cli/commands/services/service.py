@@ -176,7 +176,7 @@ def add(
 
 
 def _select_template(given: Mapping[str, str | bool]) -> tuple[ServiceTemplate, dict[str, str]]:
-    """Return the service template that the options select, and their values by field. Raise Refused."""
+    """Return the service template that the `given` options select, and the template's inputs. Raise Refused."""
     chosen = [kind for kind in TEMPLATE_OPTIONS if f"--{kind}" in given]
     chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
     if len(chosen) != 1:
@@ -227,7 +227,7 @@ def _with_properties(
 
 
 def _configure_replicated_disk(session: Session, disk: NewResource, properties: tuple[str, ...]) -> NewResource:
-    """Apply the properties to the replicated disk. Its nodes default to all, which suits a two-node cluster."""
+    """Return the replicated disk with `properties` applied. Its possible owners default to all nodes."""
     private, _ = parse_resource_properties(properties, (), {}, property_lookup_for_type(session, disk.type))
     owners = disk.possible_owners or tuple(node.name for node in session.fetch(ClusterStatus, "cluster").nodes)
     return replace(disk, properties=disk.properties | private, possible_owners=owners)

@@ -1,8 +1,8 @@
-"""On the coordinator, decide which node runs each group, and write these assignments in one transaction.
+"""Decide which node runs each group. This code runs only on the coordinator (the cluster's leader node).
 
-Decisions depend on other groups' assignments, for example through the number of instances. A transaction that got no
-response can still be applied later, so each one is a compare-and-swap on its predecessor (design §4 rule 14).
-`core.failover` decides why a group moves.
+The placement of one group depends on that of the others. etcd can still apply a transaction that has timed out, so each
+transaction fails if another one has changed any placement first (design §4 rule 14). `core.failover` has the placement
+rules.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class Coordinator:
     def on_outcome(self, outcome: Outcome) -> None:
         """Handle the result of the transaction that assigned groups to nodes.
 
-        If it was rejected, its groups are placed again once the cache has caught up.
+        No further placement is decided until the cache has caught up with the result's etcd revision.
         """
         if isinstance(outcome, ResponseOutcome):
             self._min_revision = outcome.result.position.revision
@@ -128,7 +128,7 @@ class _Transaction:
     def add(self, decision: Decision, placement_state: PlacementState) -> bool:
         """Add a group's new assignment to the transaction. Return True if there is room for more.
 
-        The transaction fails if the previous assignment, or the membership record of a node involved, has changed (rule
+        The transaction will fail if the old assignment or an involved node's membership has changed (design §4 rule
         14).
         """
         made, view = decision.assignment, self._view
@@ -159,9 +159,9 @@ class _Transaction:
         return has_room and self._size_bytes < MAX_BYTES_PER_COMMIT
 
     def _guard_incompatible(self, placement_state: PlacementState, made: Assignment) -> None:
-        """Make the transaction fail if this group, or one that must not share its node, was started meanwhile.
+        """Make the transaction fail if a concurrent request to start a group could violate anti-affinity.
 
-        Other groups' assignments need no compare, because `keys.ASSIGNMENT_WRITE_GUARD` changes with every one of them.
+        Only desired states are compared, because `keys.ASSIGNMENT_WRITE_GUARD` already detects changed placements.
         """
         view = self._view
         if made.phase != "run":
@@ -177,10 +177,10 @@ class _Transaction:
 
 
 class NodeUptimeTracker:
-    """Tracks when this coordinator first saw each node as up or joining.
+    """Tracks when this node, as the cluster's leader, first saw each node as up or joining.
 
-    Some placement delays start at these times (`core.view.decision_time`). A new coordinator restarts them, which only
-    delays some decisions.
+    Some placement delays are counted from these times (`core.view.decision_time`). After a leader change, the delays
+    start over, which is safe.
     """
 
     def __init__(self) -> None:

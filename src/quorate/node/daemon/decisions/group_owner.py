@@ -1,7 +1,6 @@
-"""Run the groups that are assigned to this incarnation of the node, and report their status.
+"""Run the groups that are assigned to this node, and report their status.
 
-This module does not talk to resource hosts; it returns their commands as outputs. The caller says whether the lease is
-valid.
+This module does no I/O. It returns commands, which the daemon sends to the processes that host the resources.
 """
 
 from __future__ import annotations
@@ -126,9 +125,9 @@ class LocalGroupManager:
     def run(
         self, group: str, now: float, incarnation: str, order: StartOrder, *, lease_valid: bool, up: bool
     ) -> list[Output]:
-        """Reconcile one group on this node, and return the commands for the resource hosts.
+        """Reconcile one group on this node, and return the commands for the processes that host its resources.
 
-        If the group is not assigned to this incarnation of the node, its resources are terminated.
+        If the group is assigned elsewhere, or was assigned before this node restarted, its resources are terminated.
         """
         self.due.pop(group, None)
         known = self._view.assignments.get(group)
@@ -223,7 +222,7 @@ class LocalGroupManager:
     def _may_start(self, run: GroupController, assignment: Assignment, order: StartOrder, now: float) -> bool:
         """Return True if the group need not wait for other groups before it starts (behaviours 03 §11 to §13).
 
-        Once this has returned True, the group is not checked again until its next start.
+        A group whose start has already begun never waits.
         """
         group, spec = run.group, self._view.groups.get(run.group)
         self.delayed_groups.discard(group)
@@ -257,7 +256,7 @@ class LocalGroupManager:
     def _resume(self, run: GroupController, assignment: Assignment, now: float) -> None:
         """After a daemon restart, restore the group's state from its last status record.
 
-        If that record is from another assignment or incarnation, restore only the resources' start and stop durations.
+        If the group was reassigned or the whole node restarted since, restore only the start and stop durations.
         """
         written = self._view.facts.get((self.node, run.group))
         previous = (written.record.incarnation, written.record.number) if written is not None else None
@@ -275,7 +274,7 @@ class LocalGroupManager:
         return own if needed and not self.dedicated_hosts.get(own, False) else ""
 
     def _report(self, group: str, status: GroupStatus, now: float, *, transient: bool) -> None:
-        """Queue a group's status for the next transaction. If its state is transient, recheck it later instead."""
+        """Queue a group's status for writing. A `transient` status is queued only if it persists for a while."""
         if not transient:
             self._transient_until.pop(group, None)
             self._pending_status[group] = status
@@ -317,9 +316,9 @@ class LocalGroupManager:
         return [GroupStateChanged(group, online)]
 
     def prepare(self, group: str) -> list[Output]:
-        """Notify the resource hosts that a group may soon start here, so that they can prepare.
+        """Return a hint that lets a group's resources prepare, if the group may soon start on this node.
 
-        That happens during a move to this node, or while the owner is suspected and this node would take over (rule 5).
+        That is the case during a move to this node, or if this node would replace an owner that seems to have failed.
         """
         known = self._view.assignments.get(group)
         spec = self._view.groups.get(group)
@@ -353,8 +352,8 @@ class LocalGroupManager:
     def report_status(self, now: float) -> CommitRequest | None:
         """Return the etcd transaction that writes the changed group statuses, or None if none is due.
 
-        It is a compare-and-swap on this node's membership record (rule 14) and on each previous status. etcd can apply
-        a transaction after its sender has timed out, and such a late write must not overwrite a newer status.
+        The transaction fails if this node's membership or a stored status has changed (design §4 rule 14). Otherwise a
+        timed-out write that etcd applies late could overwrite a newer status.
         """
         view = self._view
         me = view.authority.members.get(self.node)

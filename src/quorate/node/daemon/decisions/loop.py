@@ -1,8 +1,7 @@
 """The daemon's state machine: cluster membership, group placement, and running the local groups.
 
-It does no I/O. The daemon runs it with asyncio, and the simulator runs it step by step. Both execute its outputs
-(messages to the sentinel, etcd requests, commands for resource hosts) and feed back the results. Most inputs are only
-stored; `step` then processes everything that has changed.
+The state machine does no I/O. Its caller, the daemon or the simulator, executes its outputs, such as etcd requests and
+resource commands, and feeds back the results. Most input methods only store their input, and `step` processes it.
 """
 
 from __future__ import annotations
@@ -68,8 +67,7 @@ An election loses at most the first two attempts. After that the store is slow, 
 class DaemonStateMachine:
     """The daemon's state machine for membership, group placement and the local groups. It does no I/O.
 
-    Feed it inputs, call `step`, execute what `take_outputs` returns, and wait until `deadline`. After a report from the
-    sentinel, a step is needed only if `needs_step` returns True.
+    Feed it inputs, call `step`, execute what `take_outputs` returns, and wait for more input or until `deadline`.
     """
 
     def __init__(
@@ -123,7 +121,7 @@ class DaemonStateMachine:
     # ---------------------------------------------------------------- inputs
 
     def on_report(self, report: Report) -> None:
-        """Record the sentinel's report on this node's lease and its peers' heartbeats."""
+        """Record the report of the node's supervisor (the sentinel) on the lease and the peers' heartbeats."""
         if self._group_owner.lease_missed and report.lease_until > report.now:
             self._group_owner.lease_missed = False
             self.view.all_dirty = True
@@ -145,9 +143,9 @@ class DaemonStateMachine:
         self.paths, self._claimed_twice, self._paths_reported = paths, duplicate_nodes, False
 
     def on_full_read(self, position: StorePosition, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
-        """Load a full read of etcd into the cache. If its send time is given, the read also renews the lease.
+        """Load a full read of etcd into the cache. If `sent_at` is given, the read also renews the lease.
 
-        In a single-node cluster, a restarted daemon has no time for a second read before the lease expires (rule 3).
+        That saves a second read, for which a restarted daemon in a single-node cluster has no time (design §4 rule 3).
         """
         items = tuple(items)
         self.view.reset(position, items)
@@ -205,7 +203,7 @@ class DaemonStateMachine:
         self._replicas.on_report(resource, state)
 
     def spec_for_host(self, spec: ResourceSpec) -> ResourceSpec:
-        """Return the spec that the resource host must currently use for this resource."""
+        """Return the resource's configuration as it must currently be sent to the process that hosts it."""
         run = self.runs.get(spec.group)
         return run.spec_for_host(spec) if run is not None else spec
 
@@ -219,17 +217,17 @@ class DaemonStateMachine:
         self._group_owner.on_host_lost(resources)
 
     def update_shared_host(self, *, ready: bool) -> None:
-        """Record whether the default resource host process has reported its resources.
+        """Record whether the shared resource host process has reported its resources.
 
-        While it has not, this node's admission to the cluster is delayed. Nothing else is affected.
+        The node is not admitted to the cluster until `ready` is True.
         """
         self._shared_host_ready = ready
         self.membership.can_host = ready and self._keys_known
 
     def update_keys(self, *, known: bool) -> None:
-        """Record whether this node has checked its peers for newer shared keys. Until then, it does not join.
+        """Record whether this node has checked its peers for newer cluster keys.
 
-        With outdated keys, it could join a cluster that an evicted machine has started.
+        The node does not join before that check: with outdated keys, it could join an evicted machine's cluster.
         """
         self._keys_known = known
         self.membership.can_host = known and self._shared_host_ready
@@ -239,9 +237,9 @@ class DaemonStateMachine:
         self._group_owner.dedicated_hosts[host] = known
 
     def is_command_valid(self, command: BringOnline, now: float) -> bool:
-        """Return True if a delayed start command may still be sent.
+        """Return True if a delayed command to start a resource may still be sent.
 
-        The group must still be assigned to this incarnation of the node, and the lease must be valid.
+        The group's assignment must be unchanged, and this node must be up and have a valid lease.
         """
         spec, report = command.spec, self.sentinel_report
         run, known = self.runs.get(spec.group), self.view.assignments.get(spec.group)
@@ -264,10 +262,10 @@ class DaemonStateMachine:
         return is_assigned_here and self.is_up and now < report.lease_until and report.ended != incarnation
 
     def on_command_not_sent(self, spec: ResourceSpec, why: str) -> None:
-        """Record that a delayed start command was dropped: the resource has failed if `why` is set, else is offline.
+        """Record that a delayed command to start a resource was dropped.
 
-        If the connection to its resource host was lost meanwhile, nothing is recorded: the host's next report has the
-        state.
+        The resource becomes failed if `why` has an error message, and offline otherwise. An unknown state stays
+        unknown.
         """
         run = self.runs.get(spec.group)
         resource_run = run.resources.get(spec.id) if run is not None else None
@@ -448,7 +446,7 @@ class DaemonStateMachine:
                 self._send(request)
 
     def _has_turn_for_paths(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
-        """Return True if the network path status may be written now. Nodes take turns, and lease renewal goes first."""
+        """Return True if this node may write its connectivity status now: it is due, and the lease is safe."""
         timings = self.membership.timings_in_use
         if now < self._suspected_at + timings.declaration_wait_s:
             self._paths_due_at = now  # the coordinator needs the paths to resolve a partition
@@ -510,7 +508,7 @@ class DaemonStateMachine:
 
     @property
     def is_up(self) -> bool:
-        """True if the store lists this incarnation of the node as up."""
+        """True if etcd lists this node as up. A record from before the node's last restart does not count."""
         return self.membership.is_up(self.view.authority)
 
     @property
@@ -524,7 +522,7 @@ class DaemonStateMachine:
         return self._takes_groups and self.view.node_intent(self.node).stopping
 
     def clear_stopping(self) -> None:
-        """At startup, clear the `stopping` flag that the node's last shutdown left in etcd. Call until it is gone."""
+        """At startup, clear the `stopping` flag that the last shutdown left in etcd. Safe to call repeatedly."""
         known = self.view.node_intents.get(self.node)
         if self._takes_groups or known is None or not known.record.stopping:
             self._takes_groups = True  # from now on, *stopping* is meant for this incarnation

@@ -1,7 +1,7 @@
-"""Build the etcd transactions for a node's status records: software, watchdog, lease expiries and paths.
+"""Build the etcd transactions that publish a node's software, watchdog, lease and connectivity status.
 
-An unchanged status is not written again. A write succeeds only if the node is up in this incarnation (design §4 rule
-14) and the previous status has not changed.
+An unchanged status is not written again. A transaction fails if the node's membership record or the stored status has
+changed since it was read (design §4 rule 14).
 """
 
 from __future__ import annotations

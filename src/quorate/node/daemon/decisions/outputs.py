@@ -58,7 +58,7 @@ class ReplicaCommand(LocalValue):
 
 
 class PrepareGroup(LocalValue):
-    """A hint for the resource hosts that a group may soon start on this node."""
+    """A hint that a group may soon start on this node, so that its resources can prepare."""
 
     group: str
 

@@ -1,7 +1,6 @@
-"""Decide and record what this node's replicas do, and report their status (decision 0202).
+"""Control this node's replicas of replicated resources, and report their status (decision 0202).
 
-`core.replication` has the rules. This module applies them to the replicated resources of all groups of which this node
-is a possible owner.
+This module applies the rules in `core.replication` to every group that this node may own.
 """
 
 from __future__ import annotations
@@ -77,7 +76,7 @@ class ReplicaManager:
         """Until when the primaries wait for replicas to reconnect, in seconds since boot."""
 
     def on_resume(self, now: float, frozen: Collection[str]) -> None:
-        """Record that the `frozen` groups were thawed because the lease is back. All other replicas were killed."""
+        """Record that the node has regained its lease: the `frozen` groups resumed, and other replicas are dead."""
         self._reconnect_until = now + RECONNECT_GRACE_S
         for resource in list(self._steps):
             known = self._view.resources.get(resource)
@@ -85,7 +84,7 @@ class ReplicaManager:
                 del self._steps[resource]
 
     def reconnect_deadline(self, now: float) -> float | None:
-        """Return until when a thawed primary waits for its standbys to reconnect, or None if it no longer waits."""
+        """Return until when primaries wait for standbys to reconnect after a lease loss, or None if that is over."""
         return self._reconnect_until if now < self._reconnect_until else None
 
     def on_report(self, resource: str, state: ReplicaState) -> None:
@@ -107,9 +106,9 @@ class ReplicaManager:
         return was_whole and not (state.complete and state.fits)
 
     def forget(self, resources: frozenset[str]) -> None:
-        """Discard the state of these replicas after their host process has connected or disconnected.
+        """Discard the known state of these replicas, after their host process has connected or disconnected.
 
-        They are then reopened, and their state is reported again.
+        The replicas are then loaded again, and report their current state.
         """
         for resource in resources:
             self._states.pop(resource, None)
@@ -299,9 +298,9 @@ class ReplicaManager:
     def _followers(
         self, spec: ResourceSpec, record: ReplicationRecord, state: ReplicaState
     ) -> Mapping[int, ReplicationPosition]:
-        """Return the positions of the primary's in-sync standbys, by node.
+        """Return the replication positions of the primary's in-sync standbys, by node.
 
-        A standby that is being removed is included until all the others are in sync.
+        A standby that is being removed is left out only once all remaining standbys are in sync.
         """
         # A resync can finish before its node has recorded that. If the primary were lost then, it could not take over.
         statuses = replica_statuses(self._view, spec.id)

@@ -1,1 +1,1 @@
-"""WAL archiving, backup and restore with pgBackRest, and adoption of other data (decisions 0250 and 0251)."""
+"""WAL archiving, backup and restore with pgBackRest, and switching to restored data (decisions 0250, 0251)."""

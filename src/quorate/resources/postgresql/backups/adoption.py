@@ -1,4 +1,4 @@
-"""Make an existing or restored PostgreSQL data directory the primary's data, and discard older replicas."""
+"""Replace a PostgreSQL resource's data with a restored or supplied directory, and discard outdated replicas."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ WRITE_ORIGIN_SCRIPT: Final = read_script(__file__, "write-origin", ORIGIN=ORIGIN
 
 
 class DataOrigin(Value, frozen=True, kw_only=True):
-    """Identifies the restore or `replica adopt` command that a PostgreSQL data directory descends from."""
+    """Identifies the last restore or `replica adopt` command that replaced a PostgreSQL resource's data."""
 
     number: int = 0
     used_timeline: int = 0
@@ -44,7 +44,7 @@ class DataOrigin(Value, frozen=True, kw_only=True):
 
 
 class DataAdopter:
-    """Inspects and activates a data directory that the administrator supplies. Methods raise ResourceProblem."""
+    """Replaces PostgreSQL's data directory with one that the administrator supplies. Raises ResourceProblem."""
 
     def __init__(self, directories: DirectoryManager, server: Server) -> None:
         self._directories, self._server = directories, server
@@ -60,7 +60,7 @@ class DataAdopter:
             raise ResourceFailed(f"the files of PostgreSQL cannot be read or written: {problem}") from problem
 
     async def origin(self, directory: str) -> DataOrigin:
-        """Read which restore or adoption a data directory descends from. Return an empty record if none."""
+        """Read which restore or `replica adopt` command produced the data. Return an empty record if none did."""
 
         def work() -> DataOrigin:
             try:
@@ -103,10 +103,10 @@ class DataAdopter:
         return await self.run_io(work)
 
     async def adopt(self, settings: Settings, adoption: Adoption) -> int:
-        """Rename the directory that the administrator chose to the data directory. Return the last used timeline.
+        """Move the administrator's directory into place as the data directory. Return the highest timeline used.
 
-        The server must be stopped. The previous data is kept in a sibling directory. After a crash, a second call
-        finishes the job.
+        The server must be stopped. The previous data is kept in a sibling directory. If a crash interrupts the move,
+        call this again.
         """
         data = settings.data_directory
         directory, current = adoption.folder or data, await self.origin(data)

@@ -1,4 +1,4 @@
-"""Parses a repository's contents, and determines which backups and WAL segments belong to a timeline history."""
+"""Parses pgBackRest's list of backups, and finds the backups and WAL segments on a timeline's history."""
 
 from __future__ import annotations
 

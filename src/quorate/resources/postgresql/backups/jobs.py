@@ -1,4 +1,4 @@
-"""Runs long jobs as background tasks, and keeps their results for clients that poll."""
+"""Runs backup and restore jobs as background tasks, and keeps their results for clients that poll."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Maintains a primary's pgBackRest repository: its stanza and ownership, the WAL archive and backups."""
+"""Maintains a pgBackRest repository from the primary: checks write access, fills WAL gaps and takes backups."""
 
 from __future__ import annotations
 
@@ -68,9 +68,9 @@ def wall_clock_s() -> float:
 
 
 class RepositoryMaintainer:
-    """Maintains the pgBackRest repository on behalf of one primary, until its role or configuration changes.
+    """Maintains the pgBackRest repository from the primary: checks it, fills WAL gaps and takes backups.
 
-    `query` runs a statement on the primary. All methods raise ResourceProblem.
+    The callback `query` runs SQL on the primary. All methods raise ResourceProblem.
     """
 
     def __init__(
@@ -105,7 +105,7 @@ class RepositoryMaintainer:
         return running_time_s() >= self._check_due_s or (self.is_writer and needs_backup)
 
     async def maintain(self, wanted: str = "") -> BackupCatalog:
-        """Check the repository, take any backup that is due or `wanted` (`full`, `incr`), and return its catalog."""
+        """Check the repository, take a backup if one is due or `wanted` (`full`, `incr`), and return the catalog."""
         async with self._backup_lock:
             known_loss = self._record.value.loss if self._record.value is not None else ""
             catalog = await self.check()
@@ -217,10 +217,10 @@ class RepositoryMaintainer:
     async def _check_additional(
         self, record: BackupRecord, wal: WalState, origin: DataOrigin, *, take_over: bool, is_new: bool
     ) -> None:
-        """Raise if another resource writes to an additional repository, because pgBackRest archives to all.
+        """Raise unless this resource may write to repo2, repo3 and so on. pgBackRest archives WAL to all of them.
 
-        An empty repository may be an unmounted share. It is initialized only with `take_over`, or if the first
-        repository is empty too (`is_new`).
+        An empty repository may be an unmounted share. So it is initialized only with `take_over`, or if repo1 is empty
+        too (`is_new`).
         """
         empty = 0
         for further in self._repository.additional_repositories():
@@ -251,7 +251,7 @@ class RepositoryMaintainer:
             self.is_writer = False
 
     async def _become_reader(self, writer: str) -> None:
-        """Stop archiving to the repository. `writer` names its owner, or is "" if it holds another database."""
+        """Stop archiving WAL. `writer` names the resource that owns the repository; "" means another database."""
         self.is_writer, self._is_gapless, self.backups = False, False, []
         other = (
             f"{writer} writes to the repository; that is right for a rehearsal. Only if this database replaces it, "
@@ -269,7 +269,7 @@ class RepositoryMaintainer:
         wal: WalState,
         origin: DataOrigin,
     ) -> None:
-        """Reject a repository in which this primary's WAL segment names could collide with another primary's."""
+        """Raise ResourceFailed if this primary's WAL could collide with another primary's in the repository."""
         if not stanza_matches_database(catalog, wal.system_id, origin):
             raise ResourceFailed(OTHER_DATABASE_MESSAGE)
         if not catalog.databases:

@@ -55,7 +55,7 @@ STANDBY_CHECK_INTERVAL_S: Final = 300.0
 
 
 def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> bool:
-    """Return True if no verification has succeeded since the last scheduled time, and none was tried recently."""
+    """Return True if a scheduled test restore of the backup is due, and has not been attempted recently."""
     if not schedule or (due_s := last_scheduled_time_s(schedule, wall_s)) <= record.verified_s:
         return False
     tried_s = max(record.verify_began_s, record.verify_failed_s)
@@ -249,7 +249,7 @@ class BackupManager:
     ) -> bool:
         """Fill a new replica's empty data directory from a backup, instead of copying from the primary.
 
-        Return False if that is impossible. `query_primary` returns the primary's current state.
+        Return False if no usable backup can be restored. `query_primary` returns the primary's current WAL state.
         """
         if (primary := await query_primary()) is None:
             return False
@@ -351,9 +351,9 @@ class BackupManager:
         return DatabaseJobStatus(found=found, warnings=choice.warnings)
 
     async def _verify(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
-        """Verify the newest backup by restoring it up to a restore point that is created now.
+        """Verify the newest backup with a test restore, up to a newly created restore point.
 
-        Replay stops there because later WAL could create a tablespace in a directory that the live database uses.
+        Later WAL is not replayed, because it could create a tablespace in a directory that the live database uses.
         """
         maintainer, report, location = (
             self._primary(),

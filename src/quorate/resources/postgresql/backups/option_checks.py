@@ -1,4 +1,4 @@
-"""Validates the backup properties on a node before the cluster stores them."""
+"""Validates a PostgreSQL resource's backup schedules and pgBackRest options before they are saved."""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ TAKE_REPOSITORY_COMMAND: Final = "`quorate postgresql take-repository GROUP`"
 
 
 class RepositoryWriter(Value, frozen=True, kw_only=True):
-    """Identifies the one PostgreSQL resource that may write to a pgBackRest repository. Stored in its archive."""
+    """A record in a pgBackRest repository that names the only PostgreSQL resource that may write to it."""
 
     id: str = ""
     """The resource's random id from `BackupRecord.writer`. Empty if the file is corrupt."""
@@ -35,16 +35,16 @@ def writer_name(writer: RepositoryWriter | None) -> str:
 
 
 def stanza_matches_database(catalog: BackupCatalog, system_id: str, origin: DataOrigin) -> bool:
-    """Return True if the pgBackRest stanza is empty, or holds this database or one that it has replaced."""
+    """Return True if the pgBackRest stanza is empty, or belongs to this database or to its predecessor."""
     return not catalog.databases or catalog.databases[-1].system_id in {system_id, *origin.given_up}
 
 
 def repository_access(
     record: BackupRecord, writer: RepositoryWriter | None, catalog: BackupCatalog, system_id: str, origin: DataOrigin
 ) -> Literal["write", "read", "missing"]:
-    """Return whether a primary may `write` to a backup repository, or only `read` it.
+    """Return a primary's access to a backup repository: `write` if its resource owns it, otherwise `read`.
 
-    Return `missing` if it is not the repository that holds the resource's earlier backups, such as an unmounted share.
+    Return `missing` if the repository lacks the resource's earlier backups, as when a share is not mounted.
     """
     known = {one.system_id for one in catalog.databases}
     if not stanza_matches_database(catalog, system_id, origin) or (writer is not None and not writer.id):
@@ -71,7 +71,7 @@ def has_other_writer(record: BackupRecord, writer: RepositoryWriter | None) -> b
 def max_restore_timeline(record: BackupRecord, writer: RepositoryWriter | None, cluster_timeline: int) -> int:
     """Return the highest timeline that a restore may follow by default, or 0 if it is unknown.
 
-    `cluster_timeline` is the replicas' timeline. It can exceed the recorded ones if the primary runs Quorate 1.0.0.
+    `cluster_timeline` is the replicas' current timeline. It is needed because Quorate 1.0.0 recorded no timelines.
     """
     recorded = writer.timeline if writer is not None else 0
     if has_other_writer(record, writer):

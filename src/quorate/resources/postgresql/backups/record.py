@@ -1,4 +1,4 @@
-"""The backup state that is kept in the cluster database. The primary writes it, and all replicas read it."""
+"""Stores a PostgreSQL resource's backup state in the cluster database. Only the primary writes the state."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from quorate.sdk.stored_values import NotStored
 
 
 class BackupRecord(Value, frozen=True, kw_only=True):
-    """The backup state of one resource.
+    """The backup state of one PostgreSQL resource, for the repository that `location` identifies.
 
-    All fields except `writer` describe the repository at `location`. Times are wall-clock times; 0 means never.
+    `writer` is the resource's own id, and is the same for any repository. Times are Unix timestamps; 0 means never.
     """
 
     writer: str = ""
@@ -35,7 +35,7 @@ class BackupRecord(Value, frozen=True, kw_only=True):
     """A description of the backups or WAL that the repository has lost since the last scheduled or manual backup."""
 
     def for_location(self, location: str) -> BackupRecord:
-        """Return this backup state if it is for the repository at `location`. Else keep only its `writer` id."""
+        """Return this record if its `location` matches. Otherwise return a blank record with the same `writer`."""
         return self if location == self.location else BackupRecord(writer=self.writer, location=location)
 
 
@@ -53,7 +53,7 @@ class BackupRecordChanges(TypedDict, total=False):
 
 
 class BackupRecordStore:
-    """Stores a resource's backup state in the cluster database, and caches it so that backups survive an outage."""
+    """Stores a resource's backup state in the cluster database. A cache keeps backups running if etcd is down."""
 
     def __init__(self, context: Context) -> None:
         self.value: BackupRecord | None = None

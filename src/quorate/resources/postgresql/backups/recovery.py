@@ -1,6 +1,6 @@
-"""Restores a backup and replays the WAL archive. The result is a stopped standby whose WAL ends at the target.
+"""Point-in-time recovery: restores a backup, and replays archived WAL up to the recovery target.
 
-The restored database is never promoted here. The cluster does that later, on an unused timeline.
+The result is a stopped standby. The cluster promotes it later, on an unused timeline.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Runs pgBackRest, each call in a separate sandbox, so that it cannot block the server or leave processes."""
+"""Runs pgBackRest commands. Each has its own sandbox, so it can be killed without affecting PostgreSQL."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ class Repository:
         return (await self.shell(IS_READ_ONLY_SCRIPT, f"{directory}/archive/{self._stanza}")).exit_code == 0
 
     async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
-        """Update pgBackRest's configuration files. `before_change` must cancel all work that uses the old ones."""
+        """Rewrite pgBackRest's configuration files if needed. First await `before_change`, to cancel running work."""
         if not settings.backup_options:
             raise ResourceFailed(NO_BACKUPS_MESSAGE)
         files = await self._files(settings)
@@ -237,7 +237,8 @@ class Repository:
     async def read_writer(self, catalog: BackupCatalog) -> RepositoryWriter | None:
         """Read the file that says which resource may write to the repository. Return None if there is none.
 
-        Archives of earlier major versions are searched too, because the new one lacks the file just after an upgrade.
+        Just after a major upgrade, the file is only in the previous version's archive, so older archives are searched
+        too.
         """
         for database in reversed(catalog.databases):
             if (text := await self._text(database, WRITER_FILE)) is not None:

@@ -1,4 +1,4 @@
-"""Restores a backup: next to the data directory (on request, or to verify it), or into it to seed a replica."""
+"""Restores PostgreSQL backups: into a new directory, or into an empty data directory to seed a replica."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ class RestoreRunner:
             return restore_plan, found
 
     async def clean_up(self) -> None:
-        """Delete the leftovers of interrupted restores. This is deferred until now so as not to delay a failover."""
+        """Delete the files left by interrupted restores, unless that was already done or a restore is running."""
         if not self._is_clean and not self._lock.locked():
             async with self._lock:
                 await self._drop_unfinished(self._repository.settings)
@@ -221,7 +221,7 @@ def _remove_empty(directories: list[str]) -> None:
 
 
 def _require_tablespaces(directory: str, backup: Backup, remedy: str) -> None:
-    """Reject a restore whose WAL could create a tablespace that already exists, and so overwrite other data."""
+    """Raise ResourceFailed if replaying WAL after `backup` could overwrite an existing tablespace directory."""
     data = Path(directory)
     for link in sorted(data.parent.glob(f"{data.name}*/pg_tblspc/*")):
         is_beside = link.parents[1] == data or link.parents[1].name.startswith(f"{data.name}.")

@@ -18,9 +18,9 @@ class BinariesNotFound(Exception):
 
 
 def find_bindir(settings: Settings, data_version: str, root: Path = Path("/")) -> Path:
-    """Return the bindir of the data directory's major version, or of the newest one if `data_version` is "".
+    """Return the bindir for the major version `data_version`, or the newest bindir if `data_version` is "".
 
-    So installing a newer PostgreSQL does not affect an existing database. Raises BinariesNotFound.
+    An existing database thus keeps its version when a newer PostgreSQL is installed. Raises BinariesNotFound.
     """
     directories = [Path(settings.bin_directory)] if settings.bin_directory else _usual_directories(root)
     installed = {_version_in(directory): directory for directory in reversed(directories)}
@@ -47,7 +47,7 @@ def _usual_directories(root: Path) -> list[Path]:
 
 
 def _version_in(directory: Path) -> str:
-    """Return the major version of the server in a directory, or "". Nothing is executed, because this runs as root."""
+    """Return the major version of the binaries in `directory`, or "". They are not run, as the caller is root."""
     small = directory / "pg_controldata"
     try:
         if not ((directory / "postgres").exists() and small.is_file()):

@@ -1,6 +1,6 @@
-"""Generates PostgreSQL's configuration files. They are outside the data directory, which a rebuild replaces.
+"""Generates PostgreSQL's configuration files. They are kept outside the data directory, to survive a resync.
 
-All nodes have the same files, except for the one that names the primary and the synchronous standbys.
+Only `replication.conf`, which names the primary and the synchronous standbys, differs between nodes.
 """
 
 from __future__ import annotations
@@ -163,7 +163,7 @@ def replication_parameter_values(
 
 
 def render_hba_conf(settings: Settings, auth_method: AuthMethod, *, admits_clients: bool) -> str:
-    """Return the contents of `pg_hba.conf`. Without `admits_clients`, only the resource and replicas can log in."""
+    """Return the contents of `pg_hba.conf`. Unless `admits_clients`, only Quorate and replicas can log in."""
     kind, method = HBA_METHODS[auth_method]
     lines = [
         f"local all {settings.user} peer map={IDENT_MAP}",
@@ -189,9 +189,9 @@ def render_passfile(password: str) -> str:
 def remote_conninfo(
     primary: Replica, login: ReplicationLogin, settings: Settings, directory: str, *, password: str = ""
 ) -> str:
-    """Return the conninfo string with which a program queries another replica or copies its data.
+    """Return the conninfo string for querying another replica or copying its data.
 
-    Every user can see a program's arguments. So pass a program's password in PGPASSWORD, not in `password`.
+    Omit `password` if the string goes on a command line, where every user can see it. Use PGPASSWORD instead.
     """
     own = {"application_name": REBUILD_APPLICATION_NAME, **_KEEPALIVE, **({"password": password} if password else {})}
     return _conninfo(

@@ -1,4 +1,4 @@
-"""The PostgreSQL settings that the cluster manages."""
+"""The PostgreSQL settings that Quorate sets itself, and that the administrator cannot override."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""Mutual authentication between replicas (decision 0225).
+"""Mutual TLS authentication between PostgreSQL replicas (decision 0225).
 
-Client and server each present a certificate from the resource's own CA. But PostgreSQL has only one server certificate
-and one CA file, and the administrator may need them for clients. In that case, both sides also prove that they know a
-cluster-generated password. That proof uses channel binding, so it cannot be relayed.
+By default, primary and standby each present a certificate from the resource's own CA. If the administrator configures
+another server certificate or CA file for clients, replicas also authenticate with a cluster-generated password. They
+use SCRAM with channel binding, so a man in the middle cannot relay the login.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ HBA_METHODS: Final[Mapping[AuthMethod, tuple[str, str]]] = {
 
 
 class ReplicationLogin(LocalValue):
-    """The method and password with which a replica logs in to another, and the CA (`issuer`) of its certificate."""
+    """The credentials with which a replica logs in to another: method, password and certificate issuer."""
 
     method: AuthMethod
     issuer: str
@@ -82,8 +82,8 @@ def client_tls_parameters(login: ReplicationLogin, directory: str, certificate: 
 def scram_verifier(password: str, resource_id: str) -> str:
     """Return the SCRAM verifier (RFC 5803) for a password.
 
-    Sending only the verifier keeps the password out of the server's log and statistics. PostgreSQL's default of 4096
-    iterations costs 25 ms per login. A random 256-bit password needs only one.
+    Sending only the verifier keeps the password out of the server's log and statistics. One hash iteration is enough
+    for a random 256-bit password; PostgreSQL's default of 4096 would cost 25 ms per login.
     """
     rounds, salt = 1, hashlib.sha256(resource_id.encode()).digest()[:16]
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, rounds)

@@ -1,8 +1,8 @@
-"""Adds a history file for every timeline to the user's WAL archive, including numbers that no server has used.
+"""Fills gaps in the sequence of timeline history files in the user's WAL archive (decision 0212).
 
-A restore finds the newest timeline by counting up, and silently stops at the first missing history file. The cluster
-assigns a new timeline ID to each promotion, so a failed promotion leaves such a gap. So does a primary that is lost
-before it has archived its history file. Decision 0212 explains how the gaps are filled.
+PostgreSQL finds the newest timeline by counting up, and silently stops at the first missing history file. Quorate uses
+a new timeline ID for each promotion attempt, so a failed promotion leaves a gap. A primary that is lost before it has
+archived its history file also leaves a gap.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ def history_file_name(timeline: int) -> str:
 
 
 def derive_history_file(history: str, timeline: int) -> str:
-    """Derive the history file of an earlier timeline from that of the current one.
+    """Return a history file for an earlier `timeline`, by truncating the current timeline's `history`.
 
-    For an ancestor, this is its real history. Any other timeline becomes an empty branch.
+    If `timeline` is not an ancestor of the current timeline, the result is a placeholder for a branch without WAL.
     """
     lines = (line for line in history.splitlines() if (fields := line.split()) and fields[0].isdigit())
     return "\n".join(f"{line}\n" for line in lines if int(line.split()[0]) < timeline)

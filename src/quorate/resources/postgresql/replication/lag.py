@@ -63,7 +63,7 @@ class StallDetector:
             self._worked_s = now_s
 
     def needs_rebuild(self, primary_problem: str, now_s: float) -> bool:
-        """Return True if the standby has been stalled for long although its primary responds.
+        """Return True if the standby has made no progress for `REBUILD_AFTER_STALL_S` while its primary was up.
 
         Call this after each query to the primary, with that query's error (or "") in `primary_problem`.
         """

@@ -1,4 +1,4 @@
-"""Changes a running server's primary, its synchronous standbys, and whether it admits clients."""
+"""Reconfigures a running PostgreSQL server: its upstream primary, synchronous standbys and client access."""
 
 from __future__ import annotations
 
@@ -69,9 +69,9 @@ class LiveConfigManager:
         return self._is_loaded and replace(setting, number=self.current.number) == self.current
 
     async def write(self, primary: Replica | None = None, *, readers: bool = False) -> None:
-        """Write all configuration files for the server's next start, such that commits are blocked.
+        """Write all configuration files for the server's next start. With these files, no commit is acknowledged.
 
-        With `readers` or a `primary`, the server will admit clients. It must then start as a standby.
+        If `readers` or `primary` is given, clients may log in, so the caller must start the server as a standby.
         """
         await self._logins.renew()
         login = self._logins.accepted if primary else None
@@ -115,9 +115,9 @@ class LiveConfigManager:
         self._is_loaded = True
 
     async def check(self) -> None:
-        """Undo ALTER SYSTEM for cluster-managed settings. Set `was_overridden` if the server uses other values.
+        """Undo ALTER SYSTEM changes to cluster-managed settings. Raise QueryFailed.
 
-        Raise QueryFailed.
+        Set `was_overridden` if the server's active replication settings differ from the expected ones.
         """
         await self._remove_overrides()
         if self._is_loaded and await self._server.query(LOADED_SETTINGS_QUERY) != [self._values()]:

@@ -68,9 +68,9 @@ class LoginManager:
 
     @property
     def candidates(self) -> list[ReplicationLogin]:
-        """Return the logins that this replica may try, most likely first.
+        """Return the credentials to try when logging in to the primary, most likely first.
 
-        The primary may have different properties, or be one step ahead or behind in a key rotation.
+        There are several because the primary may have other TLS settings, or be at another step of a key rotation.
         """
         issuer = self.credentials.issuers[0]
         plain = [ReplicationLogin("certificate", issuer)]

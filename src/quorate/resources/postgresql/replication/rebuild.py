@@ -151,7 +151,7 @@ class Rebuilder:
 
     @contextlib.contextmanager
     def attempt(self, primary: Replica) -> Iterator[None]:
-        """Wrap one attempt to rebuild the replica. During the backoff after a failure, re-raise that failure."""
+        """Context manager for one rebuild attempt. Re-raises the last attempt's error until its backoff has passed."""
         if self._failed is None or self._failed[0] != primary:
             self._pause_s = MIN_BACKOFF_S
         elif running_time_s() < self._next_s:
@@ -170,10 +170,10 @@ class Rebuilder:
     async def replace(
         self, primary: Replica, tablespaces: list[str], from_backup: Callable[[], Awaitable[bool]]
     ) -> None:
-        """Replace the local data with the primary's, by pg_rewind, a restore or pg_basebackup.
+        """Replace the local data with the primary's, using pg_rewind, a backup restore or pg_basebackup.
 
-        Call this after `check`, with the server stopped. The data directory stays marked as incomplete. `from_backup`
-        tries to restore a backup into the emptied directories, and returns True on success. Raise ResourceFailed.
+        Call this after `check`, with the server stopped. The caller must mark the data directory as complete
+        afterwards. The callback `from_backup` tries the restore, and returns True on success. Raise ResourceFailed.
         """
         found = await self._directories.inspect(self._server.settings)
         if found.usable:

@@ -1,8 +1,8 @@
 """Preserves logical replication slots across a failover, and keeps stale slots from filling a disk.
 
-From version 17, a standby synchronizes the slots that have the option `failover`. For that, it needs its own physical
-slot on the primary. The primary sends a change to a subscriber only once the slots of all synchronous standbys have it,
-so no subscriber is ever ahead of the next primary.
+From PostgreSQL 17, standbys synchronize the logical slots that have the option `failover`. This requires a physical
+slot on the primary for each standby. The primary sends a change to logical subscribers only after all synchronous
+standbys have received it, so no subscriber is ever ahead of the next primary.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ class SlotManager:
         return "; ".join(problems)
 
     async def drop_stale_slots(self) -> None:
-        """Drop a standby's unused slots. Those from its time as primary would retain its WAL forever."""
+        """Drop a standby's inactive slots. Slots left from when it was the primary would retain WAL forever."""
         for name, _ in await self._server.query(DROP_STALE_SLOTS_SQL):
             if not name.startswith(SLOT_PREFIX):
                 self._context.log(f"dropping the slot {name}, because another node has the primary", level="warning")

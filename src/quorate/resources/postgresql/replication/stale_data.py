@@ -1,7 +1,7 @@
 """Prevents the promotion of a replica whose WAL ends before the position that it reported earlier.
 
-That happens if its data directory was replaced by an older copy. The standbys could not follow such a primary, so it
-would continue alone, and a rebuild would overwrite their newer data.
+This happens if the data directory was replaced by an older copy. The standbys would be ahead of such a primary and
+could not follow it. They would then be rebuilt from it, and lose their newer data.
 """
 
 from __future__ import annotations

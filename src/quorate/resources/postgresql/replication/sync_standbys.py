@@ -33,11 +33,11 @@ synchronous again once the lag is within `MAX_REJOIN_LAG_BYTES`."""
 
 
 def caught_up_standbys(applied: Mapping[str, int], members: Collection[str], num_sync: int) -> set[str]:
-    """Return the standbys whose replay LSN (in `applied`) is close to that of the best synchronous standbys.
+    """Return the standbys that lag little enough to be synchronous. `applied` has each standby's replay LSN.
 
-    Laggards are left out because a failover waits until all synchronous standbys (`members`) have replayed their WAL.
-    The best `num_sync` always stay, so that commits can complete. Other standbys are not used as the baseline, because
-    the cluster may never rely on them.
+    Lag is measured against the `num_sync` most advanced of the current synchronous standbys (`members`). These always
+    qualify, so that commits can complete. Lagging standbys are excluded because a failover waits until all synchronous
+    standbys have replayed their WAL.
     """
     best = min(sorted((end for node, end in applied.items() if node in members), reverse=True)[:num_sync], default=0)
     return {
@@ -61,9 +61,9 @@ class SyncStandbyManager:
         """Commits up to this LSN may have been acknowledged without waiting for the synchronous standbys."""
 
     async def admit_clients(self, names: tuple[str, ...], num_sync: int, end: int) -> None:
-        """Admit clients to a new primary once `num_sync` of these nodes have the WAL up to `end`.
+        """Admit clients to a new primary once `num_sync` of the standbys `names` have the WAL up to LSN `end`.
 
-        With fewer nodes than that, admit them immediately, but their commits wait.
+        If `names` has fewer than `num_sync` entries, admit clients immediately; their commits then block.
         """
         self._names, self._num_sync, self._unprotected_until = names, num_sync, 0
         self.problem, self.lags = "", LagTracker()
@@ -113,10 +113,10 @@ class SyncStandbyManager:
             await self._server.query(*statements.unblock_commits_sql(self._standbys(names)))
 
     async def followers(self) -> Mapping[str, int]:
-        """Return the flush LSN of each standby that is in sync, after undoing conflicting ALTER SYSTEM changes.
+        """Return the flush LSN of each standby that is in sync, by node name.
 
-        A standby is omitted while it lacks commits that did not wait for it. If none is left, the cluster records that
-        only the primary is in sync.
+        A standby is omitted if it lags too far, or lacks commits that were acknowledged without synchronous
+        replication. This also undoes ALTER SYSTEM changes to cluster-managed settings.
         """
         await self._terminate_impostors()
         await self._setting.check()
@@ -134,10 +134,10 @@ class SyncStandbyManager:
         return {node: has[node] for node in caught_up_standbys(applied, self._names, self._num_sync)}
 
     async def _terminate_impostors(self) -> None:
-        """Terminate sessions that pose as a synchronous standby, and distrust standbys behind their LSN.
+        """Terminate sessions that pose as a synchronous standby, and record the highest LSN that they confirmed.
 
-        Until it restarts, PostgreSQL does not make a commit wait if it is below the highest confirmed LSN. That holds
-        even if the LSN is far beyond the end of the WAL, and after the session has ended.
+        Until it restarts, PostgreSQL acknowledges commits below that LSN without waiting for any standby. So a real
+        standby counts as in sync only after it has reached that LSN.
         """
         for user, address, confirmed, _ in await self._server.query(statements.TERMINATE_SPOOFED_STANDBYS_SQL):
             ((end,),) = await self._server.query(statements.FLUSH_LSN_QUERY)

@@ -1,4 +1,4 @@
-"""Determines why a primary has crashed, and whether only a client backend was killed (decision 0285)."""
+"""Finds the cause of a PostgreSQL crash in the server log, such as an OOM-killed backend (decision 0285)."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ async def find_crash_in_log(directory: Path, data: Path) -> tuple[Failure, str] 
 
 
 def _collected_crash(data: Path, names: bytes) -> tuple[Failure, str] | None:
-    """Search the file of `logging_collector`, which gets all messages instead of the cluster log. Raises OSError."""
+    """Search the `logging_collector` log file for a server process killed by a signal. Raises OSError."""
     if (named := _LOG_FILE.match(names)) is None:
         return None
     end = read_tail(str(data / os.fsdecode(named[1])), LOG_TAIL_BYTES)

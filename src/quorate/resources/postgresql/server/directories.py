@@ -1,8 +1,8 @@
-"""Manages the resource's data and configuration directories, and the marker file for an incomplete copy.
+"""Manages a PostgreSQL resource's data and configuration directories.
 
-The marker is next to the data directory, because the tools that copy data delete unknown files inside it. It contains
-the resource's id: after the resource is deleted, a backup may be restored into the directory. It also lists the WAL and
-tablespace directories, because a partial copy may lack the symlinks to them.
+While data is copied from the primary, a marker file flags the data directory as incomplete. The marker is outside that
+directory, where the copy tools cannot delete it. It holds the resource's id, so that a later resource ignores it, and
+the WAL and tablespace paths, because a partial copy may lack the symlinks to them.
 """
 
 from __future__ import annotations
@@ -294,7 +294,7 @@ def _create_user_directory(user_name: str, directory: Path, mode: int) -> None:
 
 
 def _read_marker(settings: Settings) -> list[str]:
-    """Return the resource id in the marker, followed by its directories."""
+    """Read the marker file of an incomplete data directory: the resource id, then WAL and tablespace paths."""
     return os.fsdecode(read_head(str(_marker_path(settings)), 1 << 20)).split("\0")
 
 

@@ -1,6 +1,6 @@
-"""Detects a disk of the primary that hangs or rejects writes. The server may still answer queries in that state.
+"""Detects when a PostgreSQL primary's disk hangs or rejects writes, which queries alone may not reveal.
 
-The check writes a file rather than a row: it must not wait for a standby, and it must also cover tablespaces.
+The check writes a file to each disk. Writing a row would wait for synchronous standbys, and miss other tablespaces.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Decides what a primary does when its disk is full and clients can no longer write.
+"""Decides what a PostgreSQL primary does when its disk is full and clients can no longer write.
 
-The primary fails over only if a standby follows it, and only once until the disk has space again. Otherwise it keeps
-running and reports the full disk: clients can still read, and an administrator can delete data.
+If a standby can take over, the primary fails once, to trigger a failover. If there is no such standby, or the failover
+did not happen, the primary keeps running and reports the full disk, so that clients can still read.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class FullDiskPolicy:
         return self._full_checks >= FULL_DISK_CHECK_THRESHOLD
 
     def handle_full(self, *, has_successor: bool) -> None:
-        """React to a full disk: raise ResourceFailed once if a standby can take over. Otherwise only report it."""
+        """Handle a full disk. Raise ResourceFailed the first time that a standby can take over; else only report."""
         if has_successor and self._step == "works":
             self._step = "has_failed"
             raise ResourceFailed(self._message)

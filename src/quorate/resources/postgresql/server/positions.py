@@ -1,7 +1,6 @@
-"""Determines a replica's WAL position. LSNs are represented as byte offsets.
+"""Determines a PostgreSQL replica's WAL position. LSNs are represented as byte offsets.
 
-Only record boundaries are reported. After a crash, the replica still has all complete records, but it can lose the
-start of a record whose end had not arrived.
+A reported position is always the end of a complete WAL record, because a partial record can be lost in a crash.
 """
 
 from __future__ import annotations
@@ -149,7 +148,7 @@ def _end_of_last_record(begin: int, segment_bytes: int) -> int:
 
 
 def round_down_to_record_end(lsn: int) -> int:
-    """Round an LSN down to the start of its WAL page if it may point at the page header instead of a record end."""
+    """Return the start of the LSN's WAL page if the LSN may be within the page header, else the LSN itself."""
     return lsn - lsn % _PAGE_BYTES if lsn % _PAGE_BYTES <= _SEGMENT_HEADER_BYTES else lsn
 
 
@@ -173,8 +172,8 @@ class PrimaryState(LocalValue, kw_only=True):
     def _can_send_from(self, lsn: int) -> bool:
         """Return True if the primary still has all WAL from this LSN on.
 
-        PostgreSQL sends the end of a timeline from the first segment of the next one. With archiving, a promotion
-        renames the last segment of the previous timeline, which can also be its first.
+        A promotion may rename the old timeline's last segment to `.partial`. That segment is not required, because
+        PostgreSQL sends its contents from the next timeline's first segment.
         """
         needed = sorted((*(one for one, end in self.ancestors.items() if end > lsn), self.generation))
         oldest_lsns = [self.oldest_lsns.get(one, math.inf) for one in needed]

@@ -1,7 +1,7 @@
-"""Runs one PostgreSQL server and its utilities in one sandbox.
+"""Runs one PostgreSQL server and its utilities in a sandbox (a set of processes that are killed together).
 
-PostgreSQL writes its PID to `postmaster.pid`, and does not start if another process has that PID. After a crash, any
-process may have it. So the file is removed first, but only if no server is using the directory (decision 0298).
+After a crash, an unrelated process may have the PID in `postmaster.pid`, and PostgreSQL then refuses to start. So that
+file is removed before a start, but only if no server is using the data directory (decision 0298).
 """
 
 from __future__ import annotations
@@ -197,8 +197,8 @@ class Server:
     async def remove_stale_lock(self) -> None:
         """Remove the stale `postmaster.pid` of a crashed server. Raise CannotComeOnlineHere if a server runs.
 
-        A server changes into its data directory before it writes that file. So a process search after reading the file
-        cannot miss the server that wrote it.
+        Servers are found by their working directory. This has no race, because a server changes into the data directory
+        before it writes `postmaster.pid`.
         """
         directory = self.settings.data_directory
         lock = await self.run(*shell_command(IDENTIFY_LOCK_FILE_SCRIPT, directory))
@@ -223,7 +223,7 @@ class Server:
                 raise ResourceFailed(f"ssl_ca_file cannot be read: {result.text}")
 
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
-        """Return the limits that a standby needs to replay its WAL, and those that exceed the configured ones."""
+        """Return two dicts of limits such as `max_connections`: all values for a standby, and the raised ones."""
         needed = (await self.control_data()).limits
         argv = (
             self.binary,
@@ -309,7 +309,7 @@ class Server:
         return session
 
     async def _open_session(self, source: str) -> Session:
-        """Connect to this server. After `pg_ctl restart`, a different server has the same socket."""
+        """Connect to the server, unless it has exited: a server started by hand could be using the same socket."""
         if not self._runs:
             raise QueryFailed("the server does not run")
         with contextlib.ExitStack() as unless_returned:
@@ -392,8 +392,8 @@ class Server:
     async def kill(self) -> None:
         """Kill the server and all programs in its sandbox.
 
-        A process that is blocked on a disk cannot exit, but it never runs again. The group may fail over meanwhile,
-        because no other node uses this disk (decision 0248). On this node, nothing starts until the process has exited.
+        A process that is stuck in disk I/O cannot exit, but never runs again. The group may still fail over, because no
+        other node uses this disk (decision 0248). This node cannot restart the server until that process has exited.
         """
         self._runs = False
         self.disconnect(*self._sessions)
@@ -437,8 +437,8 @@ def server_ports(settings: Settings) -> PortChecker:
 async def accepts_clients(socket_path: str, user: str, timeout_s: float) -> bool:
     """Return True if a server run by `user` responds to a new connection in time.
 
-    That needs only the postmaster, so a server with a busy disk or busy sessions responds too. The user can replace the
-    socket with a symlink, so nothing is sent to another user's process.
+    No login or query is involved, so a busy server responds too. Return False without sending anything if the peer is
+    not `user`, because `user` could have replaced the socket with a symlink to another service.
     """
     try:
         async with asyncio.timeout(timeout_s):

@@ -1,4 +1,4 @@
-"""The SQL statements with which the resource controls its database."""
+"""The SQL statements with which Quorate monitors and controls a PostgreSQL server."""
 
 from __future__ import annotations
 
@@ -213,10 +213,10 @@ WHERE usename = '{REPLICATION_ROLE}' AND application_name IN ({_names(members)})
 
 
 def unblock_commits_sql(members: tuple[str, ...]) -> tuple[str, str]:
-    """Return statements that release the commits that were blocked while no synchronous standby was named.
+    """Return SQL that wakes the commits that are blocked after a change of `synchronous_standby_names`.
 
-    PostgreSQL checks waiting commits only when a standby reports, and an idle standby reports only once a second. So
-    the statements wait up to 0.1 s until the standbys count as synchronous, and then write a change.
+    PostgreSQL wakes them only on a standby's reply, and an idle standby replies only once a second. So the SQL waits up
+    to 0.1 s for the standbys `members` to become synchronous, and then makes a dummy commit to trigger a reply.
     """
     return (
         f"""DO $$ BEGIN FOR attempt IN 1..100 LOOP

@@ -58,10 +58,10 @@ class WalInspector:
         return None
 
     async def end_of_standby(self, *, follows: bool) -> WalStatus | None:
-        """Wait until a standby's replay position is reliable, and return its WAL status, or None on timeout.
+        """Return a standby's WAL status once its replay position is reliable, or None on timeout.
 
-        If it streams from a primary (`follows`), replay may lag. Otherwise wait until all WAL on its disk is replayed,
-        and terminate read queries that block replay, because a failover may be waiting.
+        Set `follows` if the standby streams from a primary; replay may then lag. Without `follows`, wait until all
+        local WAL is replayed, and terminate queries that block replay, because a failover may be waiting.
         """
         deadline_s = asyncio.get_running_loop().time() + WAL_END_TIMEOUT_S
         while asyncio.get_running_loop().time() < deadline_s:
