@@ -9,7 +9,7 @@ import pytest
 from real_nodes.cable import Namespace, cable, six
 
 from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
-from quorate.node.sentinel.fabric_routes import FabricRoutes
+from quorate.node.sentinel.fabric_routes import EtcdPeerRoutes
 
 __all__ = ["cable"]
 pytestmark = pytest.mark.root
@@ -25,7 +25,7 @@ def test_fabric_routes_are_restored_after_their_interface_was_down(cable: tuple[
     fabrics = {1: "100.64.9.1", 2: "100.64.9.2"}
 
     def lose_and_repeat() -> None:
-        fabric = FabricRoutes(fabrics[1], networks[1], managed=True)
+        fabric = EtcdPeerRoutes(fabrics[1], networks[1], managed=True)
         assert fabric.update(2, fabrics[2], networks[2], ("a",), ("a",), now=0.0) == "a"
         assert fabrics[2] in shown(owner, "route")
         for words in (("link", "set", "link0", "down"), ("link", "set", "link0", "up"), ("addr", "flush", "dev", "lo")):
@@ -35,7 +35,7 @@ def test_fabric_routes_are_restored_after_their_interface_was_down(cable: tuple[
         assert f"{fabrics[2]} via {client.own}" in shown(owner, "route")
         assert fabrics[1] in shown(owner, "addr", "show", "dev", "lo")
         fabric.close()
-        fabric = FabricRoutes(fabrics[1], networks[1], managed=True)
+        fabric = EtcdPeerRoutes(fabrics[1], networks[1], managed=True)
         fabric.close()
 
     owner.inside(lose_and_repeat)
@@ -50,7 +50,7 @@ def test_peer_that_no_network_reaches_is_logged_once_for_each_network(
     previous = {"a": "203.0.113.2", "b": "203.0.113.3"}
 
     def look() -> None:
-        fabric = FabricRoutes("100.64.9.1", {"a": owner.own}, managed=True)
+        fabric = EtcdPeerRoutes("100.64.9.1", {"a": owner.own}, managed=True)
         for now in range(20):
             assert fabric.update(2, "100.64.9.2", previous, ("a", "b"), ("a", "b"), now=float(now)) is None
             fabric.restore({2: "100.64.9.2"}, {2: previous})
@@ -88,8 +88,8 @@ def test_fabric_connects_two_nodes_over_a_network_with_only_ipv6(cable: tuple[Na
     made = []
     for end, own, peer in ((owner, 1, 2), (client, 2, 1)):
 
-        def route(own: int = own, peer: int = peer) -> FabricRoutes:
-            fabric = FabricRoutes(fabrics[own], networks[own], managed=True)
+        def route(own: int = own, peer: int = peer) -> EtcdPeerRoutes:
+            fabric = EtcdPeerRoutes(fabrics[own], networks[own], managed=True)
             assert fabric.update(peer, fabrics[peer], networks[peer], ("six",), ("six",), now=0.0) == "six"
             return fabric
 
@@ -117,7 +117,7 @@ def test_network_with_a_lower_metric_is_used_after_it_has_worked_for_five_second
     ways = {"four": client.own, "six": "fd00:77::2"}
 
     def prefer() -> list[str | None]:
-        fabric = FabricRoutes("100.64.9.1", {"four": owner.own}, managed=True)
+        fabric = EtcdPeerRoutes("100.64.9.1", {"four": owner.own}, managed=True)
         fabric.choice.metrics = {"four": 100, "six": 90}
 
         def moved(now: float, *working: str, ways: dict[str, str] = ways) -> str | None:

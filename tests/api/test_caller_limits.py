@@ -19,7 +19,7 @@ from starlette.routing import Route
 
 from quorate.api import caller_limits, routes
 from quorate.api.app import build_app
-from quorate.api.caller_limits import THREADS_PER_CALLER
+from quorate.api.caller_limits import MAX_THREADS_PER_CALLER
 from quorate.api.forwarding import Forwarder
 from quorate.api.routes import ROUTES
 from quorate.control.execution.access import Caller, Role
@@ -71,7 +71,7 @@ async def use_agent_and_restart(rest: Rest, agent: Path) -> None:
 async def test_every_route_refuses_a_caller_with_too_many_open_requests_and_serves_others(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(caller_limits, "MAX_OPEN_REQUESTS", 2)
+    monkeypatch.setattr(caller_limits, "MAX_OPEN_REQUESTS_PER_CALLER", 2)
     served = build_app(rest.world, Forwarder(None, rest.world.paths)).routes
     async with rest.remote("viewer") as viewer, rest.remote("operator") as operator:
         async with contextlib.AsyncExitStack() as streams:
@@ -95,11 +95,11 @@ async def test_work_of_a_viewer_takes_few_threads_and_ends_when_the_viewer_leave
     await issue_client_certificate(rest.world, rest.root / "bob", "bob", "viewer")
     async with rest.remote("viewer") as viewer, rest.remote("operator") as operator, rest.remote("bob") as bob:
         asking = [asyncio.create_task(viewer.get("/v1/properties", timeout=None)) for _ in range(12)]
-        await until(lambda: len(hang.read_text().split()) >= THREADS_PER_CALLER)
+        await until(lambda: len(hang.read_text().split()) >= MAX_THREADS_PER_CALLER)
         assert (await operator.get("/v1/cluster")).is_success
         assert (await bob.get("/v1/cluster")).is_success, "another viewer still gets a thread"
         programs = [Path("/proc", pid) for pid in hang.read_text().split()]
-        assert len(programs) == THREADS_PER_CALLER
+        assert len(programs) == MAX_THREADS_PER_CALLER
         for request in asking:
             request.cancel()
         await asyncio.wait(asking)
@@ -110,7 +110,7 @@ async def test_work_of_a_viewer_takes_few_threads_and_ends_when_the_viewer_leave
 async def test_wait_for_a_change_ends_when_its_caller_leaves_and_the_change_stays(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(caller_limits, "MAX_OPEN_REQUESTS", 1)
+    monkeypatch.setattr(caller_limits, "MAX_OPEN_REQUESTS_PER_CALLER", 1)
     async with rest.local() as root, rest.remote("operator") as operator:
         assert (await root.post("/v1/groups", json={"name": "web"})).is_success
         assert (await root.post("/v1/resources", json=SITE)).is_success
@@ -177,8 +177,8 @@ async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_bu
 async def test_viewer_who_has_used_up_the_share_of_the_event_loop_waits_and_others_do_not(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(caller_limits, "CPU_SHARE_PER_CALLER", 1e-9)
-    monkeypatch.setattr(caller_limits, "MAX_OPEN_REQUESTS", 1)
+    monkeypatch.setattr(caller_limits, "MAX_CPU_FRACTION_PER_CALLER", 1e-9)
+    monkeypatch.setattr(caller_limits, "MAX_OPEN_REQUESTS_PER_CALLER", 1)
     async with rest.remote("viewer") as viewer, rest.remote("administrator") as administrator:
         assert (await viewer.get("/v1/me")).is_success
         asking = [asyncio.create_task(viewer.get("/v1/me", timeout=None)) for _ in range(2)]
@@ -220,7 +220,7 @@ async def test_cpu_time_of_threads_counts_for_the_share_of_a_viewer() -> None:
     began_s = boot_time_s()
     with caller_limits.CallerLimiter().admit(Caller("vera", Role.VIEWER)) as share:
         await asyncio.create_task(share.run(lambda: in_thread(compute)))
-        assert share._used_until_s >= began_s + 0.05 / caller_limits.CPU_SHARE_PER_CALLER
+        assert share._used_until_s >= began_s + 0.05 / caller_limits.MAX_CPU_FRACTION_PER_CALLER
 
 
 def test_agent_with_an_unknown_encoding_is_unusable(agent: Path) -> None:

@@ -28,12 +28,12 @@ from starlette.routing import Route as ServedRoute
 
 from quorate.api import caller_limits, forwarding, routes
 from quorate.api.app import build_app
-from quorate.api.call import CHANGE_PARAMETERS, SINGLE_CHANGE_HANDLERS
-from quorate.api.inputs import MAX_BODY_VALUES
+from quorate.api.call import SINGLE_CHANGE_HANDLERS, WRITE_QUERY_PARAMETERS
+from quorate.api.inputs import MAX_JSON_VALUES_PER_BODY
 from quorate.api.routes import MAX_BODY_BYTES, ROUTES, Route
 from quorate.control.events.event import ClusterEvent
 from quorate.control.execution.access import Role
-from quorate.control.queries.properties import bulk_properties
+from quorate.control.queries.properties import precompute_properties
 from quorate.runtime.threads import in_thread
 from quorate.schema.users import SignInRequest
 
@@ -42,7 +42,7 @@ pytestmark = [pytest.mark.no_cover, pytest.mark.timeout(900)]  # an administrato
 __all__ = ["browser"]
 LONGEST_STEP_S = 0.4
 """The sentinel kills a daemon that makes no progress for about a second."""
-MAX_VALUES = MAX_BODY_VALUES - 20
+MAX_VALUES = MAX_JSON_VALUES_PER_BODY - 20
 NAMES = [f"{'ab' * 29}{number:03}" for number in range(100)]
 MISSPELT = ["ba" + name[2:] for name in NAMES]
 
@@ -131,7 +131,7 @@ def requests(route: Route, size: int, shape: int) -> Iterator[tuple[str, str, di
         for name in (quote(next(short), safe=""), MISSPELT[0]):
             yield route.method, route.path.format(name=name), {}, body
     for parameter in route.query:
-        if parameter not in CHANGE_PARAMETERS or route.path == "/v1/changes":
+        if parameter not in WRITE_QUERY_PARAMETERS or route.path == "/v1/changes":
             yield route.method, path, {parameter: next(short)}, body
     for one in (dict.fromkeys(map(str, range(size // 12)), 0), *hostile(kind, long, size)):
         yield route.method, path, {}, one
@@ -205,7 +205,7 @@ async def test_signing_in_and_out_costs_little(browser: Browser, tmp_path: Path,
 
 
 async def test_properties_of_one_object_do_not_compute_the_others(rest: Rest) -> None:
-    found = await in_thread(bulk_properties, rest.world, "", NAMES[1].upper())
+    found = await in_thread(precompute_properties, rest.world, "", NAMES[1].upper())
     assert [one.name for one in found["group"]] == [NAMES[1]]
     assert len(found["resource"]) <= 1
     async with rest.remote("viewer") as http:
@@ -232,7 +232,9 @@ async def test_role_is_checked_first_and_sizes_next(tmp_path: Path) -> None:
             assert codes(response) == {"url_too_long" if is_allowed else "not_allowed"}, route.path
             if is_allowed and route.changes and not route.in_worker:
                 assert codes(await http.request(route.method, path, content=bytes(65_537))) == {"body_too_large"}
-        assert codes(await http.post("/v1/changes", json={"changes": [{}] * MAX_BODY_VALUES})) == {"too_many_values"}
+        assert codes(await http.post("/v1/changes", json={"changes": [{}] * MAX_JSON_VALUES_PER_BODY})) == {
+            "too_many_values"
+        }
 
 
 @pytest.mark.slow

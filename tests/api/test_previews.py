@@ -13,7 +13,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from quorate.api.listeners.server import ApiServer
 from quorate.api.routes import ROUTES
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
-from quorate.control.execution.executor import DryRunResult, execute, new_change_context
+from quorate.control.execution.executor import DryRunFinished, execute, new_change_context
 from quorate.control.groups import group as groups
 from quorate.control.groups.resource import fail_resource
 from quorate.control.nodes import pause_drain_stop as nodes
@@ -45,7 +45,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 
 
 async def preview(world: NodeInMemory, command: Command) -> Preview:
-    with pytest.raises(DryRunResult) as previewed:
+    with pytest.raises(DryRunFinished) as previewed:
         await execute(world, command, new_change_context(world, "ann", "", preview=True))
     return foreseeing.preview_change(world, previewed.value.changed_view, "x")
 

@@ -20,7 +20,7 @@ from quorate.api.listeners.console_proxy import ConsoleProxy
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.api.listeners.unauthenticated import (
-    ACCEPT_LOOP_ITERATIONS,
+    LOOP_YIELDS_AFTER_ACCEPT,
     MAX_UNAUTHENTICATED_CONNECTIONS,
     MAX_UNAUTHENTICATED_PER_SOURCE,
     UnauthenticatedConnections,
@@ -178,7 +178,7 @@ async def test_connection_that_arrives_while_the_server_stops_is_closed(rest: Re
 
 async def test_connection_without_a_handshake_is_closed_when_the_server_has_stopped(rest: Rest) -> None:
     with socket.create_connection(("127.0.0.1", rest.server.ports[0])) as client:
-        for _ in range(ACCEPT_LOOP_ITERATIONS):
+        for _ in range(LOOP_YIELDS_AFTER_ACCEPT):
             await asyncio.sleep(0)
         await rest.server.stop()
         client.setblocking(False)

@@ -13,7 +13,12 @@ from in_memory.node_in_memory import cluster_spec
 
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.resources.database_jobs import AdoptableData, DatabaseBackup, DatabaseJobRequest, DatabaseJobStatus
+from quorate.model.resources.database_jobs import (
+    DatabaseBackup,
+    DatabaseJobRequest,
+    DatabaseJobStatus,
+    ReusableDataDirectory,
+)
 from quorate.model.resources.replication import BackupTimes
 from quorate.model.resources.unmanaged import UnmanagedServer, UnmanagedServersStatus
 from quorate.wire.host_channel import ControlResponse
@@ -21,7 +26,7 @@ from quorate.wire.host_channel import ControlResponse
 BACKUP = DatabaseBackup(name="20261220F", kind="full", ended_s=1.8e9, version="15", timeline=3, size_bytes=5 << 20)
 PLAN = DatabaseJobStatus(is_done=True, backups=(BACKUP,), archived_s=1.8e9, reached=7, warnings=("it is odd",))
 RESTORED = DatabaseJobStatus(
-    is_done=True, found=AdoptableData(directory="/d.restored-1", version="15", next_commit_s=1.8e9)
+    is_done=True, found=ReusableDataDirectory(directory="/d.restored-1", version="15", next_commit_s=1.8e9)
 )
 
 

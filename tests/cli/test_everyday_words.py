@@ -9,7 +9,7 @@ from click.testing import CliRunner
 from command_tree import COMMANDS
 from in_memory.command_line import CommandLine
 
-from quorate.cli.failures import EQUIVALENT_COMMANDS
+from quorate.cli.failures import UNKNOWN_COMMAND_SUGGESTIONS
 from quorate.cli.main import main
 from quorate.core.membership.quarantine import quarantine_threshold
 from quorate.model import keys
@@ -106,8 +106,8 @@ def test_usage_of_a_command_that_sets_properties_shows_their_form(path: str) -> 
 
 
 def test_suggestions_lead_from_commands_that_do_not_exist_to_those_that_do() -> None:
-    assert not EQUIVALENT_COMMANDS.keys() & COMMANDS.keys()
-    assert {re.split(r" [A-Z-]", meant)[0] for meant in EQUIVALENT_COMMANDS.values()} <= COMMANDS.keys()
+    assert not UNKNOWN_COMMAND_SUGGESTIONS.keys() & COMMANDS.keys()
+    assert {re.split(r" [A-Z-]", meant)[0] for meant in UNKNOWN_COMMAND_SUGGESTIONS.values()} <= COMMANDS.keys()
 
 
 def test_no_option_has_a_unit_in_its_name() -> None:

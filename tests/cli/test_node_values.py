@@ -8,7 +8,7 @@ from pathlib import Path
 from in_memory.command_line import CommandLine
 
 from quorate.control.queries.resource_preflight import build_preflight_request, merge_preflight_results
-from quorate.core.membership.node_deletion import cleanup_writes
+from quorate.core.membership.node_deletion import node_cleanup_writes
 from quorate.model.base import decode
 from quorate.model.records import Put
 from quorate.model.resources.node_check import NodeCheck, PreflightResult
@@ -77,8 +77,8 @@ def test_node_values_are_in_history_files_and_backups(line: CommandLine, tmp_pat
 
 def test_eviction_deletes_the_values_of_the_node(line: CommandLine) -> None:
     create(line)
-    assert cleanup_writes(line.world.view, 3, (), []) == ([], True)
-    (write,), _ = cleanup_writes(line.world.view, 2, (), [])
+    assert node_cleanup_writes(line.world.view, 3, (), []) == ([], True)
+    (write,), _ = node_cleanup_writes(line.world.view, 2, (), [])
     assert isinstance(write, Put)
     assert decode(write.value, ResourceSpec).properties == GENERAL
 

@@ -21,7 +21,7 @@ from quorate.adapters import pki
 from quorate.adapters.contexts import ClientContext, contexts_directory, load_contexts, save_context
 from quorate.api.stream import format_event
 from quorate.client import NoConnection, OutcomeUnknown, Unavailable, open_cluster
-from quorate.client.bootstrap_request import MAX_RESPONSE_BYTES, post_once
+from quorate.client.bootstrap_request import MAX_RESPONSE_BYTES, post_without_retry
 from quorate.client.endpoints import find_endpoints, no_connection_problem
 from quorate.client.key_pinning import PinnedKeysSSLContext
 from quorate.model.base import replace
@@ -221,7 +221,9 @@ def test_response_of_an_unknown_server_cannot_fill_the_memory(
         thread.start()
         tracemalloc.start()
         with pytest.raises(problem):
-            post_once(f"http://127.0.0.1:{listener.getsockname()[1]}", ssl.create_default_context(), "/", asked, WhoAmI)
+            post_without_retry(
+                f"http://127.0.0.1:{listener.getsockname()[1]}", ssl.create_default_context(), "/", asked, WhoAmI
+            )
         peak_bytes = tracemalloc.get_traced_memory()[1]
         tracemalloc.stop()
         thread.join()

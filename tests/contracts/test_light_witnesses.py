@@ -16,9 +16,9 @@ from servers.object_servers import Kind, ObjectServers, running_servers, write_c
 from servers.tcp_proxy import TcpProxy
 
 from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
-from quorate.adapters.quorum_storage.witness_share import RETAINED_GENERATIONS, FileShareWitness
+from quorate.adapters.quorum_storage.witness_share import RETAINED_RECORD_VERSIONS, FileShareWitness
 from quorate.model.base import encode
-from quorate.model.quorum.light_witness import HOLDER_EITHER_NODE, MAX_WITNESS_RECORD_BYTES, LightWitnessRecord
+from quorate.model.quorum.light_witness import MAX_WITNESS_RECORD_BYTES, WITNESS_ALLOWS_EITHER_NODE, LightWitnessRecord
 from quorate.ports.light_witness import LightWitness, WitnessLost
 
 pytestmark = pytest.mark.needs("azurite")
@@ -104,16 +104,16 @@ async def test_a_new_witness_has_no_record(world: World) -> None:
 async def test_every_node_reads_the_record_that_was_written_last(world: World) -> None:
     assert await world.way(1).swap(None, record(1, 1))
     assert await world.way(2).read() == record(1, 1)
-    assert await world.way(2).swap(record(1, 1), record(2, HOLDER_EITHER_NODE))
-    assert await world.way(1).read() == record(2, HOLDER_EITHER_NODE)
+    assert await world.way(2).swap(record(1, 1), record(2, WITNESS_ALLOWS_EITHER_NODE))
+    assert await world.way(1).read() == record(2, WITNESS_ALLOWS_EITHER_NODE)
 
 
 async def test_write_that_expects_another_record_changes_nothing(world: World) -> None:
-    assert await world.way(1).swap(None, record(1, HOLDER_EITHER_NODE))
+    assert await world.way(1).swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
     assert not await world.way(2).swap(None, record(1, 2))
     assert not await world.way(2).swap(record(1, 2), record(2, 2))
-    assert not await world.way(2).swap(record(1, HOLDER_EITHER_NODE, "y"), record(2, 2))
-    assert await world.way(1).read() == record(1, HOLDER_EITHER_NODE)
+    assert not await world.way(2).swap(record(1, WITNESS_ALLOWS_EITHER_NODE, "y"), record(2, 2))
+    assert await world.way(1).read() == record(1, WITNESS_ALLOWS_EITHER_NODE)
 
 
 async def test_exactly_one_of_several_simultaneous_writes_succeeds(world: World) -> None:
@@ -127,36 +127,36 @@ async def test_exactly_one_of_several_simultaneous_writes_succeeds(world: World)
 
 
 async def test_unreachable_light_witness_is_reported_as_lost(world: World) -> None:
-    assert await world.way(1).swap(None, record(1, HOLDER_EITHER_NODE))
+    assert await world.way(1).swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
     way = world.way(1)
     world.take_away()
     with pytest.raises(WitnessLost):
         await way.read()
     with pytest.raises(WitnessLost):
-        await way.swap(record(1, HOLDER_EITHER_NODE), record(2, 1))
+        await way.swap(record(1, WITNESS_ALLOWS_EITHER_NODE), record(2, 1))
 
 
 async def test_node_that_got_no_response_can_read_that_its_record_was_written() -> None:
-    fake = MemoryWitness(record=record(1, HOLDER_EITHER_NODE), lose_answers={1})
+    fake = MemoryWitness(record=record(1, WITNESS_ALLOWS_EITHER_NODE), lose_answers={1})
     with pytest.raises(WitnessLost):
-        await fake.access_for(1).swap(record(1, HOLDER_EITHER_NODE), record(2, 1, "mine"))
+        await fake.access_for(1).swap(record(1, WITNESS_ALLOWS_EITHER_NODE), record(2, 1, "mine"))
     assert await fake.access_for(1).read() == record(2, 1, "mine")
 
 
 async def test_light_witness_on_a_share_keeps_only_the_newest_records(tmp_path: Path) -> None:
     way = FileShareWitness(tmp_path, "c-1", timeout_s=120.0)
     current: LightWitnessRecord | None = None
-    for generation in range(1, 3 * RETAINED_GENERATIONS):
-        wanted = record(generation, HOLDER_EITHER_NODE)
+    for generation in range(1, 3 * RETAINED_RECORD_VERSIONS):
+        wanted = record(generation, WITNESS_ALLOWS_EITHER_NODE)
         assert await way.swap(current, wanted)
         current = wanted
-    assert sum(1 for _ in os.scandir(tmp_path / "quorate-c-1")) == RETAINED_GENERATIONS
+    assert sum(1 for _ in os.scandir(tmp_path / "quorate-c-1")) == RETAINED_RECORD_VERSIONS
 
 
 async def test_damaged_record_is_reported_with_its_path(tmp_path: Path) -> None:
     way = FileShareWitness(tmp_path, "c-1", timeout_s=120.0)
-    await way.swap(None, record(1, HOLDER_EITHER_NODE))
-    for damage in (b"{", b" " * MAX_WITNESS_RECORD_BYTES + encode(record(1, HOLDER_EITHER_NODE))):
+    await way.swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
+    for damage in (b"{", b" " * MAX_WITNESS_RECORD_BYTES + encode(record(1, WITNESS_ALLOWS_EITHER_NODE))):
         (tmp_path / "quorate-c-1" / "generation-1" / "record").write_bytes(damage)
         with pytest.raises(WitnessLost, match="generation-1"):
             await way.read()
@@ -165,9 +165,9 @@ async def test_damaged_record_is_reported_with_its_path(tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", ["generation-²", "generation-x", "generation-", f"generation-{10**30}"])
 async def test_strange_directory_on_the_share_does_not_hide_the_record(tmp_path: Path, name: str) -> None:
     way = FileShareWitness(tmp_path, "c-1", timeout_s=120.0)
-    await way.swap(None, record(1, HOLDER_EITHER_NODE))
+    await way.swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
     (tmp_path / "quorate-c-1" / name).mkdir()
-    assert await way.read() == record(1, HOLDER_EITHER_NODE)
+    assert await way.read() == record(1, WITNESS_ALLOWS_EITHER_NODE)
 
 
 @pytest.mark.conformance("RT-21")

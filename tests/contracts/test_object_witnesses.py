@@ -18,7 +18,7 @@ from servers.tcp_proxy import TcpProxy
 from quorate.adapters.etcd.member_config import MemberTls
 from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
 from quorate.model.base import encode
-from quorate.model.quorum.light_witness import HOLDER_EITHER_NODE, MAX_WITNESS_RECORD_BYTES, LightWitnessRecord
+from quorate.model.quorum.light_witness import MAX_WITNESS_RECORD_BYTES, WITNESS_ALLOWS_EITHER_NODE, LightWitnessRecord
 from quorate.ports.light_witness import LightWitness, WitnessLost
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("azurite")]
@@ -71,7 +71,7 @@ async def test_light_witness_uses_one_object_and_a_check_leaves_no_other_one(
     witness = way(kind, servers.address(kind, prefix), credentials)
     assert await codes(witness) == []
     assert servers.names(kind, prefix) == []
-    assert await witness.swap(None, record(1, HOLDER_EITHER_NODE))
+    assert await witness.swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
     assert await codes(witness) == []
     assert servers.names(kind, prefix) == [f"{prefix}/quorate-c-1.json"]
 
@@ -82,8 +82,8 @@ async def test_light_witness_works_in_a_bucket_without_a_prefix(servers: ObjectS
     witness = open_light_witness("s3", address, cluster, credentials=credentials, timeout_s=TIMEOUT_S)
     assert await codes(witness) == []
     assert await witness.read() is None
-    assert await witness.swap(None, record(1, HOLDER_EITHER_NODE))
-    assert await witness.read() == record(1, HOLDER_EITHER_NODE)
+    assert await witness.swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
+    assert await witness.read() == record(1, WITNESS_ALLOWS_EITHER_NODE)
 
 
 @pytest.mark.parametrize(
@@ -108,7 +108,7 @@ async def test_missing_bucket_is_an_error_and_does_not_count_as_empty(
     with pytest.raises(WitnessLost, match="nowhere"):
         await witness.read()
     with pytest.raises(WitnessLost):
-        await witness.swap(None, record(1, HOLDER_EITHER_NODE))
+        await witness.swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -116,14 +116,16 @@ async def test_damaged_record_is_reported_and_not_overwritten(
     servers: ObjectServers, credentials: Path, prefix: str, kind: Kind
 ) -> None:
     witness = way(kind, servers.address(kind, prefix), credentials)
-    assert await witness.swap(None, record(1, HOLDER_EITHER_NODE))
+    assert await witness.swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
     servers.damage(kind, f"{prefix}/quorate-c-1.json")
     with pytest.raises(WitnessLost, match="quorate-c-1"):
         await witness.read()
     with pytest.raises(WitnessLost, match="quorate-c-1"):
-        await witness.swap(None, record(1, HOLDER_EITHER_NODE))
+        await witness.swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
     servers.damage(
-        kind, f"{prefix}/quorate-c-1.json", b" " * MAX_WITNESS_RECORD_BYTES + encode(record(1, HOLDER_EITHER_NODE))
+        kind,
+        f"{prefix}/quorate-c-1.json",
+        b" " * MAX_WITNESS_RECORD_BYTES + encode(record(1, WITNESS_ALLOWS_EITHER_NODE)),
     )
     with pytest.raises(WitnessLost, match="larger than"):
         await witness.read()
@@ -147,17 +149,17 @@ async def test_write_that_is_executed_late_does_not_replace_a_newer_record(
     servers: ObjectServers, credentials: Path, prefix: str, kind: Kind
 ) -> None:
     other = way(kind, servers.address(kind, prefix), credentials)
-    assert await other.swap(None, record(1, HOLDER_EITHER_NODE))
+    assert await other.swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
     async with TcpProxy(servers.port(kind)) as proxy:
         slow = way(kind, servers.address(kind, prefix, port=proxy.port), credentials)
-        assert await slow.read() == record(1, HOLDER_EITHER_NODE)
+        assert await slow.read() == record(1, WITNESS_ALLOWS_EITHER_NODE)
         proxy.hold_requests_like(b"PUT ")
-        await runs_out_of_time(slow.swap(record(1, HOLDER_EITHER_NODE), record(2, 1, "late")), proxy)
-        assert await other.swap(record(1, HOLDER_EITHER_NODE), record(2, 2, "first"))
+        await runs_out_of_time(slow.swap(record(1, WITNESS_ALLOWS_EITHER_NODE), record(2, 1, "late")), proxy)
+        assert await other.swap(record(1, WITNESS_ALLOWS_EITHER_NODE), record(2, 2, "first"))
         proxy.release_requests()
         await proxy.answered.wait()
         assert await other.read() == record(2, 2, "first")
-        assert not await slow.swap(record(1, HOLDER_EITHER_NODE), record(2, 1, "late"))
+        assert not await slow.swap(record(1, WITNESS_ALLOWS_EITHER_NODE), record(2, 1, "late"))
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -188,15 +190,15 @@ async def test_access_key_can_be_replaced_while_the_light_witness_is_in_use(
     servers: ObjectServers, credentials: Path, prefix: str
 ) -> None:
     witness = way("azure", servers.address("azure", prefix), credentials)
-    assert await witness.swap(None, record(1, HOLDER_EITHER_NODE))
+    assert await witness.swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
     write_credentials(credentials, f'[azure]\naccount_key = "{OTHER_KEY}"')
     refused = way("azure", servers.address("azure", prefix), credentials)
     assert await codes(refused) == ["witness_store_denied", "witness_store_cannot_remove"]
     with pytest.raises(WitnessLost):
-        await refused.swap(record(1, HOLDER_EITHER_NODE), record(2, 1))
+        await refused.swap(record(1, WITNESS_ALLOWS_EITHER_NODE), record(2, 1))
     write_credentials(credentials)
-    assert await refused.read() == record(1, HOLDER_EITHER_NODE)
-    assert await refused.swap(record(1, HOLDER_EITHER_NODE), record(2, 1))
+    assert await refused.read() == record(1, WITNESS_ALLOWS_EITHER_NODE)
+    assert await refused.swap(record(1, WITNESS_ALLOWS_EITHER_NODE), record(2, 1))
 
 
 async def test_container_signature_gives_access_and_does_not_appear_in_errors(
@@ -205,8 +207,8 @@ async def test_container_signature_gives_access_and_does_not_appear_in_errors(
     write_credentials(credentials, f'[azure]\nsas_token = "{container_sas(ACCOUNT_KEY)}"')
     witness = way("azure", servers.address("azure", prefix), credentials)
     assert await codes(witness) == []
-    assert await witness.swap(None, record(1, HOLDER_EITHER_NODE))
-    assert await witness.swap(record(1, HOLDER_EITHER_NODE), record(2, 1))
+    assert await witness.swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
+    assert await witness.swap(record(1, WITNESS_ALLOWS_EITHER_NODE), record(2, 1))
     bad = container_sas(OTHER_KEY)
     write_credentials(credentials, f'[azure]\nsas_token = "{bad}"')
     refused = way("azure", servers.address("azure", prefix), credentials)
@@ -309,7 +311,7 @@ async def test_environment_variables_change_neither_address_nor_credentials(
     for kind in KINDS:
         witness = way(kind, servers.address(kind, prefix), credentials)
         assert await codes(witness) == []
-        assert await witness.swap(None, record(1, HOLDER_EITHER_NODE))
+        assert await witness.swap(None, record(1, WITNESS_ALLOWS_EITHER_NODE))
         assert servers.names(kind, prefix) == [f"{prefix}/quorate-c-1.json"]
     store = Answers()
     async with store.serve() as port:

@@ -6,9 +6,9 @@ from itertools import count, pairwise
 
 from quorate.core.alerts.cluster_alerts import (
     ALERT_DELAY_S,
+    ALERT_RESOLVE_DELAY_S,
     GROUP_START_ALERT_DELAY_S,
     MAX_DELIVERY_ATTEMPTS,
-    RESOLVE_AFTER_S,
     AlertTracker,
     due_notifications,
     with_delivery_result,
@@ -64,9 +64,9 @@ def test_problem_that_lasts_is_told_once_and_its_end_too() -> None:
     assert cluster.at(hold_s + 1, problem()) == []
     assert cluster.told(hold_s + 1) == []
     assert cluster.at(20.0) == []
-    assert cluster.at(20.0 + RESOLVE_AFTER_S / 2, problem()) == [], "it came back, so it has not ended"
+    assert cluster.at(20.0 + ALERT_RESOLVE_DELAY_S / 2, problem()) == [], "it came back, so it has not ended"
     assert cluster.at(40.0) == []
-    (ended,) = cluster.at(40.0 + RESOLVE_AFTER_S)
+    (ended,) = cluster.at(40.0 + ALERT_RESOLVE_DELAY_S)
     assert (ended.id, ended.ended_s) == (alert.id, 40.0)
     assert cluster.told(60.0) == [("Ops", "ended")]
     assert cluster.told(61.0) == []
@@ -132,7 +132,7 @@ def test_lost_node_gives_one_message_at_the_beginning_and_one_at_the_end() -> No
     assert sorted(cluster.told(3.0)) == [("all", "began"), ("incidents", "began")]
     assert [alert.kind for alert in cluster.at(99.0, down, fragile)] == [fragile.code]
     assert cluster.told(99.0) == []
-    for now_s in (200.0, 200.0 + RESOLVE_AFTER_S):
+    for now_s in (200.0, 200.0 + ALERT_RESOLVE_DELAY_S):
         cluster.at(now_s, fragile)
     assert cluster.told(220.0) == [("all", "ended")]
     assert cluster.told(200.0 + ALERT_DELAY_S["warning"]) == [("all", "began")], "the warning has outlasted its cause"

@@ -8,12 +8,12 @@ from in_memory.small_views import Cluster
 from quorate.core.drills import (
     DRILL_TIMEOUT_S,
     DrillOutcome,
-    drain_intent,
     drill_outcome,
     drill_violations,
     next_scheduled_drill_node,
-    resume_intent,
+    with_drill_drain,
     with_drill_outcome,
+    without_drill_drain,
 )
 from quorate.core.incidents.interruptions import EndedInterruption
 from quorate.core.view.decision_time import DecisionTime
@@ -125,12 +125,14 @@ def test_drill_is_stopped_and_undone_if_another_node_fails(cluster: Cluster) -> 
         "interrupted",
         "the cluster was not safe any more: n3 is suspected to have failed",
     )
-    intent = drain_intent(NodeIntent(), DRAIN, BEGAN_S)
+    intent = with_drill_drain(NodeIntent(), DRAIN, BEGAN_S)
     assert (intent.paused, intent.drain) == (True, "d")
-    undone = resume_intent(intent, DRAIN)
+    undone = without_drill_drain(intent, DRAIN)
     assert undone is not None
     assert not undone.paused
-    assert resume_intent(replace(intent, drain="by hand"), DRAIN) is None, "somebody drained the node in the meantime"
+    assert without_drill_drain(replace(intent, drain="by hand"), DRAIN) is None, (
+        "somebody drained the node in the meantime"
+    )
 
 
 def test_scheduled_drills_take_the_nodes_in_turn(cluster: Cluster) -> None:

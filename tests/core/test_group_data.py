@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.programs.group_data import apply_key_write
-from quorate.core.programs.program_locks import ProgramLocks
+from quorate.core.programs.program_locks import ResourceLockTable
 from quorate.model.problems import Problem
 from quorate.model.resources.group_data import MAX_KEYS_PER_GROUP, MAX_VALUE_BYTES, GroupData
 
@@ -54,7 +54,7 @@ def test_group_cannot_store_more_than_its_quota() -> None:
 
 
 def test_lock_belongs_to_one_resource_of_the_group_until_it_is_released() -> None:
-    locks, group = ProgramLocks(), ("a", "b")
+    locks, group = ResourceLockTable(), ("a", "b")
     assert locks.acquire("shared", "a", "jobs", group) == "a"
     assert locks.acquire("shared", "a", "jobs", group) == "a", "the same resource can ask again"
     assert locks.acquire("own-b", "b", "jobs", group) == "a"

@@ -6,11 +6,16 @@ import pytest
 
 from quorate.core.housekeeping.backup_schedule import (
     BACKUP_RETRY_INTERVAL_S,
+    backup_schedule_problems,
     backup_status_problems,
     is_backup_due,
-    schedule_problems,
 )
-from quorate.core.housekeeping.history_retention import SECONDS_PER_DAY, HistoryRef, records_to_delete, tokens_to_delete
+from quorate.core.housekeeping.history_retention import (
+    SECONDS_PER_DAY,
+    HistoryRecordRef,
+    records_to_delete,
+    tokens_to_delete,
+)
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.base import replace
 from quorate.model.cluster.enrolment import TokenRecord
@@ -21,8 +26,8 @@ NOW_S = 1_800_000_000.0
 SCHEDULE = ClusterSpec(name="a", id="x", backup_interval_min=60, backup_directory="/srv")
 
 
-def entry(revision: int, age_s: float) -> HistoryRef:
-    return HistoryRef(create_change_id(NOW_S - age_s, b"\0" * 10), revision)
+def entry(revision: int, age_s: float) -> HistoryRecordRef:
+    return HistoryRecordRef(create_change_id(NOW_S - age_s, b"\0" * 10), revision)
 
 
 def test_id_of_a_history_entry_contains_its_time() -> None:
@@ -39,7 +44,7 @@ def test_oldest_history_entries_are_deleted_first_and_very_new_ones_stay() -> No
     assert [one.revision for one in many] == list(range(1, 91))
     young = [entry(revision, 599.0) for revision in range(1, 100)]
     assert records_to_delete(young, NOW_S, keep_days=1, keep_number=5) == ()
-    damaged = HistoryRef("~", 1)
+    damaged = HistoryRecordRef("~", 1)
     assert records_to_delete([damaged, *young], NOW_S, keep_days=1, keep_number=99) == (damaged,)
     assert records_to_delete([damaged, *young], NOW_S, keep_days=1, keep_number=100) == ()
 
@@ -78,8 +83,10 @@ def test_backup_is_due_after_its_interval_or_sooner_after_a_failure(age_s: float
 
 
 def test_failed_and_overdue_backups_are_reported_as_problems() -> None:
-    assert [p.code for p in schedule_problems(replace(SCHEDULE, backup_directory=""))] == ["backup_without_directory"]
-    assert schedule_problems(SCHEDULE) == []
+    assert [p.code for p in backup_schedule_problems(replace(SCHEDULE, backup_directory=""))] == [
+        "backup_without_directory"
+    ]
+    assert backup_schedule_problems(SCHEDULE) == []
     good = BackupStatus(tried_at_s=NOW_S, at_s=NOW_S, at="then", path="/srv/x")
     assert backup_status_problems(SCHEDULE, good, NOW_S) == []
     assert [p.code for p in backup_status_problems(SCHEDULE, good, NOW_S + 3 * 3600)] == ["backup_overdue"]

@@ -11,7 +11,7 @@ from in_memory.task_context import REPORT
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import DEFAULT_TIMINGS, WIDE_TIMINGS, Timings
-from quorate.core.incidents.lease_expiry import RESUMPTION_REPORT_DELAY_S, LeaseExpiryTracker, suspension_downtime_s
+from quorate.core.incidents.lease_expiry import LEASE_REGAIN_REPORT_DELAY_S, LeaseExpiryTracker, suspension_downtime_s
 from quorate.core.timings.member_timings import is_profile_applied, must_restart_member
 from quorate.core.timings.suspend_limits import suspend_obstacle, update_node_liveness
 from quorate.core.timings.timing_advice import short_lease_warnings, takeover_bound_s
@@ -118,7 +118,7 @@ def test_node_reports_an_outages_length_and_advises_a_lease_for_its_killed_group
     cluster.group("new")  # it arrives after the resumption, so it was neither frozen nor killed
     cluster.resource("new-program", "new")
     cluster.assigned(2, "new")
-    resumption = written(cluster, lapses, 11.6 + RESUMPTION_REPORT_DELAY_S).resumption
+    resumption = written(cluster, lapses, 11.6 + LEASE_REGAIN_REPORT_DELAY_S).resumption
     assert resumption is not None
     assert (resumption.frozen, resumption.killed, resumption.suspended_ms) == (("calm",), ("strict",), 2600)
     assert suspension_downtime_s(resumption) == outage_s
@@ -140,7 +140,7 @@ def test_node_that_had_to_kill_all_its_groups_advises_a_lease(stalled_at: float,
     lapses.handle_report(replace(lapsed, now=9.2, lease_until=0.0, incarnation="2.b"), WALL_S + 9.2)
     back = replace(lapsed, now=11.6, incarnation="2.b", lease_until=13.0, heard=(other._replace(silent=False),))
     lapses.handle_report(back, WALL_S + 11.6)
-    written(cluster, lapses, 11.6 + RESUMPTION_REPORT_DELAY_S)
+    written(cluster, lapses, 11.6 + LEASE_REGAIN_REPORT_DELAY_S)
     (advice,) = short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20)
     assert advised in advice.what
 

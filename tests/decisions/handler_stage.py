@@ -20,10 +20,10 @@ class HandlerStage(Stage):
     def __init__(self) -> None:
         self.now = 0.0
         self.step = 0
-        self.resource = phases.ResourceMachineState(phases.ResourceTimings(5.0, 60.0, 180.0))
+        self.resource = phases.StateMachineState(phases.ResourceTimings(5.0, 60.0, 180.0))
 
     def timeouts(self, pending: str, looks: str, alive: str) -> Iterable[str]:
-        self.resource = phases.ResourceMachineState(phases.ResourceTimings(float(looks), float(alive), float(pending)))
+        self.resource = phases.StateMachineState(phases.ResourceTimings(float(looks), float(alive), float(pending)))
         return ()
 
     def handle_event(self, event: phases.Event) -> list[str]:
@@ -83,7 +83,7 @@ class HandlerStage(Stage):
         return self.handle_event(phases.FailureCleared())
 
     def locks(self) -> Iterable[str]:
-        return self.handle_event(phases.LockChanged("a snapshot is made"))
+        return self.handle_event(phases.ResourceLockChanged("a snapshot is made"))
 
     def maintained(self, what: str) -> Iterable[str]:
         """`begins` or `ends`."""

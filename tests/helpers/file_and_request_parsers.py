@@ -45,7 +45,7 @@ from quorate.importers.pacemaker import import_pacemaker
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.cluster.fencing import FenceDevice
-from quorate.model.history.changes import MAX_COMPRESSED_BYTES, ChangeValues, KeyEdit, pack_edits, unpack_edits
+from quorate.model.history.changes import MAX_COMPRESSED_BYTES, ChangeEditsRecord, KeyEdit, pack_edits, unpack_edits
 from quorate.model.problems import Refused, has_errors
 from quorate.model.resources.workload import GroupSpec
 from quorate.model.security.secret import Secret, fence_associated_data
@@ -172,7 +172,7 @@ def read_connection(data: bytes) -> None:
 
 
 KEY: Final = bytes(encryption.KEY_BYTES)
-KEYS: Final = encryption.read_keyring_text(f"{PASSPHRASE_KEY_NAME} {KEY.hex()}\n")
+KEYS: Final = encryption.keyring_from_text(f"{PASSPHRASE_KEY_NAME} {KEY.hex()}\n")
 PASSWORD: Final = fence_associated_data("pdu", "passwd")
 
 
@@ -247,19 +247,19 @@ PARSERS: Final = {
         (Refused, DecryptionError),
     ),
     "keys for the secrets of a backup": Parser(
-        lambda data: encryption.read_keyring_text(data.decode(errors="replace")).check(),
+        lambda data: encryption.keyring_from_text(data.decode(errors="replace")).check(),
         (b"pass phrase " + b"0f" * encryption.KEY_BYTES + b"\n",),
         (DecryptionError,),
         max_bytes=1 << 20,
     ),
     "former values": Parser(
-        lambda data: unpack_edits(decode(data, ChangeValues), "it"),
-        (encode(pack_edits(EDITS)), encode(ChangeValues(packed=zlib.compress(encode(EDITS))))),
+        lambda data: unpack_edits(decode(data, ChangeEditsRecord), "it"),
+        (encode(pack_edits(EDITS)), encode(ChangeEditsRecord(packed=zlib.compress(encode(EDITS))))),
         (CorruptData,),
         max_bytes=MAX_COMPRESSED_BYTES,
     ),
     "compressed former values": Parser(
-        lambda data: unpack_edits(ChangeValues(packed=zlib.compress(data, 1)), "it"),
+        lambda data: unpack_edits(ChangeEditsRecord(packed=zlib.compress(data, 1)), "it"),
         (encode(EDITS),),
         (CorruptData,),
         1 << 20,

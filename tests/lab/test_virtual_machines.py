@@ -13,7 +13,7 @@ from real_nodes.under_watch import until
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import SHARED_MOUNT_POINT
-from quorate.resources.virtual_machine import MIGRATION_MARKER_OPTIONS
+from quorate.resources.virtual_machine import VIRSH_METADATA_OPTIONS
 
 pytestmark = [
     pytest.mark.root,
@@ -104,7 +104,7 @@ def test_machine_that_runs_already_is_not_added_on_another_node(lab: Lab) -> Non
 def test_virtual_machine_with_memory_older_than_its_disks_starts_anew(lab: Lab) -> None:
     """Somebody moves the machine by hand, so the cluster starts it again. Later, the group moves to the same node."""
     old = ("--live", "--key", "quorate", "--set", '<moved assignment="1"/>')
-    run(lab, 2, "virsh", "metadata", "guest", *MIGRATION_MARKER_OPTIONS, *old)
+    run(lab, 2, "virsh", "metadata", "guest", *VIRSH_METADATA_OPTIONS, *old)
     run(lab, 2, "virsh", "migrate", "--live", "--suspend", "--unsafe", "guest", "qemu+tcp://node1/system")
     until("the guest runs again on node2", lambda: "B." in output_of_guest(lab, 2), TIMEOUT_S)
     assert output_of_guest(lab, 1) == "", "its old memory waits on node1"

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from in_memory.node_context import SmallNode
 
-from quorate.node.context import MAX_CHECK_WAIT_S
+from quorate.node.context import MAX_PERIODIC_TASK_DELAY_S
 
 
 @pytest.mark.usefixtures("in_virtual_time")
@@ -17,5 +17,5 @@ async def test_task_checks_again_if_the_daemon_took_a_step_during_its_check(tmp_
     asyncio.get_running_loop().call_soon(context.wake_waiting_tasks)
     await context.wait_for_next_check(0.0)
     context.wake_waiting_tasks()  # during the check
-    async with asyncio.timeout(MAX_CHECK_WAIT_S / 3):  # without a further step
+    async with asyncio.timeout(MAX_PERIODIC_TASK_DELAY_S / 3):  # without a further step
         await context.wait_for_next_check(0.0)

@@ -8,7 +8,7 @@ from decisions.reader_stage import ReaderStage
 from decisions.replay import replay
 from quorate.control.execution.pagination import UNPAGINATED_REQUEST
 from quorate.control.local_time import format_at_time
-from quorate.control.queries.failures import MAX_EXPLAINED_GROUPS
+from quorate.control.queries.failures import MAX_GROUPS_TO_DIAGNOSE
 from quorate.control.queries.incidents import list_incidents
 from quorate.control.queries.status import cluster_status
 from quorate.model.base import replace
@@ -66,7 +66,7 @@ def test_list_of_incidents_tells_which_ones_ended_without_recovery() -> None:
 
 
 def test_status_explains_only_the_first_of_very_many_groups_that_do_not_run() -> None:
-    groups = (f"group g{number} on n3 priority=0" for number in range(MAX_EXPLAINED_GROUPS + 2))
+    groups = (f"group g{number} on n3 priority=0" for number in range(MAX_GROUPS_TO_DIAGNOSE + 2))
     problems = cluster_status(after("3 nodes", *groups, "the power of n3 fails")).problems
     told = ["the priority is 0" in one.what for one in problems if one.code == "group_not_online"]
-    assert told == [True] * MAX_EXPLAINED_GROUPS + [False] * 2
+    assert told == [True] * MAX_GROUPS_TO_DIAGNOSE + [False] * 2

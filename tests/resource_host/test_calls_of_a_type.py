@@ -159,7 +159,7 @@ async def test_log_line_of_a_resource_type_is_cut_after_500_characters() -> None
 @pytest.mark.parametrize("value", [["PIN"], "PIN=hush", [1]])
 async def test_secret_with_a_wrong_form_keeps_a_resource_offline(value: PropertyValue) -> None:
     """The encrypted values of a restored backup can be anything."""
-    keys, name = encryption.read_keyring_text(encryption.generate_key().decode()), "secret_environment"
+    keys, name = encryption.keyring_from_text(encryption.generate_key().decode()), "secret_environment"
     host = QuietHost(keys)
     secrets = {name: keys.seal(value, resource_associated_data("r", name), "1")}
     instance = Instance(Open("r", "generic_application", "a", {}, secrets=secrets), GenericApplication, {}, host)

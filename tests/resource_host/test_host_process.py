@@ -25,7 +25,7 @@ from real_nodes.host_under_test import (
 from real_nodes.real_processes import wait_until
 from user_directories import Directories
 
-from quorate.adapters.encryption import generate_key, read_keyring_file
+from quorate.adapters.encryption import generate_key, keyring_from_file
 from quorate.adapters.process.output import MAX_LINES_PER_PERIOD
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.security.secret import resource_associated_data
@@ -461,7 +461,7 @@ def test_resource_that_did_not_stop_is_killed_when_that_becomes_allowed(host: Ho
 def test_program_gets_its_secrets_and_does_not_start_if_they_cannot_be_decrypted(tmp_path: Path) -> None:
     keys = tmp_path / "secrets.key"
     keys.write_bytes(generate_key())
-    pin = read_keyring_file(keys).seal(["PIN=hush"], resource_associated_data("r", "secret_environment"), "1")
+    pin = keyring_from_file(keys).seal(["PIN=hush"], resource_associated_data("r", "secret_environment"), "1")
     properties: dict[str, PropertyValue] = {
         "command_line": "sh -c 'echo pin $PIN ${#PIN}; exec sleep 86400'",
         "user": "root",

@@ -12,7 +12,7 @@ import pytest
 from in_memory.quiet_host import QuietHost
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 
-from quorate.adapters.encryption import generate_key, read_keyring_text
+from quorate.adapters.encryption import generate_key, keyring_from_text
 from quorate.adapters.process.output import OutputWriter
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.security.secret import resource_associated_data
@@ -22,7 +22,7 @@ from quorate.resources import BUILT_IN_TYPES, find_type
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState, StateReport
 
 KEY = generate_key()
-KEYS = read_keyring_text(KEY.decode())
+KEYS = keyring_from_text(KEY.decode())
 PROPERTIES = [(name, one) for name in BUILT_IN_TYPES for one in find_type(name).manifest.properties]
 SECRETS = [pytest.param(name, one, id=f"{name}.{one.name}") for name, one in PROPERTIES if one.secret]
 

@@ -24,16 +24,16 @@ from quorate.resource_host.lifecycle.phases import (
     OnlineRequested,
     Phase,
     ProgressReported,
-    ResourceMachineState,
     ResourceTimings,
     RunHealthCheck,
+    StateMachineState,
     TerminateRequested,
     Tick,
 )
 from quorate.resource_host.lifecycle.state_machine import awaited_call, next_tick_time, step
 from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
 
-NEW = ResourceMachineState(ResourceTimings(looks_alive_s=5, is_alive_s=60, pending_s=180))
+NEW = StateMachineState(ResourceTimings(looks_alive_s=5, is_alive_s=60, pending_s=180))
 ONLINE = OnlineRequested()
 OFFLINE = OfflineRequested(OfflineReason.REQUEST)
 WHY = LifecycleState(ReportedState.FAILED, "why", FailureKind.GENERAL)
@@ -51,8 +51,8 @@ DONE, FAILED = Return.WELL, Return.FAILING
 
 
 def play(
-    *events: Event | Return, resource: ResourceMachineState = NEW, now_s: float = 0.0
-) -> tuple[ResourceMachineState, list[Effect]]:
+    *events: Event | Return, resource: StateMachineState = NEW, now_s: float = 0.0
+) -> tuple[StateMachineState, list[Effect]]:
     effects: list[Effect] = []
     for event in events:
         if isinstance(event, Return):

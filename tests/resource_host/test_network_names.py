@@ -14,7 +14,7 @@ import pytest
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 from real_nodes.under_watch import until
 
-from quorate.adapters.encryption import generate_key, read_keyring_file
+from quorate.adapters.encryption import generate_key, keyring_from_file
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.model.security.secret import resource_associated_data
@@ -182,7 +182,7 @@ def service(tmp_path: Path) -> Iterator[ServiceEnd]:
 
 def network_name(directory: Path, port: int, key: str = KEY, **more: PropertyValue) -> Open:
     sealed, properties = (
-        read_keyring_file(directory / "secrets").seal(key, resource_associated_data("r", "key"), "1"),
+        keyring_from_file(directory / "secrets").seal(key, resource_associated_data("r", "key"), "1"),
         PROPERTIES,
     )
     return Open("r", "network_name", "name", {**properties, "port": port, **more}, 500, 500, secrets={"key": sealed})

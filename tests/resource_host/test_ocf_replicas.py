@@ -14,7 +14,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 from real_nodes.hosted_processes import hosted_processes
 
-from quorate.core.programs.program_locks import ProgramLocks
+from quorate.core.programs.program_locks import ResourceLockTable
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.replication import ReplicaStatus
@@ -43,7 +43,7 @@ class Nodes:
 
     def _make(self, node: int, values: MemoryValues, end: contextlib.ExitStack) -> OcfReplica:
         given = GivenContext(self.world.view, self.world.store, node=node)
-        requests = ProgramRequestHandler(given, self.world.types, ProgramLocks(), lambda: True)
+        requests = ProgramRequestHandler(given, self.world.types, ResourceLockTable(), lambda: True)
 
         async def answer(request: ProgramRequest) -> ProgramAnswer:
             assignment = self.world.view.assignments[self.world.group_id("web")].record

@@ -25,7 +25,13 @@ from quorate.resources.redis.manifest import Settings
 from quorate.resources.redis.server import server_ports
 from quorate.resources.sandboxed_service import DaemonTracker
 from quorate.resources.server_ports import PortChecker
-from quorate.resources.server_processes import MIGRATION_MARKER_URI, SERVER_FINDERS, ServerKey, find_server, find_vm
+from quorate.resources.server_processes import (
+    MIGRATION_MARKER_URI,
+    SERVER_FINDERS,
+    ServerSearchKey,
+    find_server,
+    find_vm,
+)
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.memory import MemoryContext, MemorySandbox, World
@@ -159,7 +165,7 @@ async def test_redis_needs_one_address_of_a_name_and_no_optional_one(
 
 async def test_redis_is_found_through_a_link_but_its_repair_tool_is_not(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(tmp_path)
-    key = ServerKey("redis", str(tmp_path / "link"), OWN_USER)
+    key = ServerSearchKey("redis", str(tmp_path / "link"), OWN_USER)
     with lookalike("redis-check-rdb", tmp_path, name="redis-check-aof"):
         await require_no_server(key)
     with lookalike("redis-check-rdb", tmp_path, name="redis-server"), pytest.raises(MissingForNow, match="still runs"):
@@ -168,10 +174,10 @@ async def test_redis_is_found_through_a_link_but_its_repair_tool_is_not(tmp_path
 
 def test_container_is_the_child_of_its_monitor(tmp_path: Path) -> None:
     with lookalike("conmon", tmp_path, "sh", "-n", "quorate-r", script="exec 3<&0; cat <&3 &") as monitor:
-        found = find_server(ServerKey("container", "quorate-r", OWN_USER))
+        found = find_server(ServerSearchKey("container", "quorate-r", OWN_USER))
         assert found is not None
         assert [one.parent for one in found.processes] == [monitor.pid]
-        assert find_server(ServerKey("container", "quorate-other", OWN_USER)) is None
+        assert find_server(ServerSearchKey("container", "quorate-other", OWN_USER)) is None
 
 
 @pytest.mark.parametrize(
@@ -180,7 +186,7 @@ def test_container_is_the_child_of_its_monitor(tmp_path: Path) -> None:
 def test_container_needs_the_whole_name(tmp_path: Path, name: str, counts: bool) -> None:
     own = f"quorate-{os.getpid()}"  # tests run at the same time
     with lookalike("conmon", tmp_path, "sh", "-n", name.replace("quorate", own), script="exec 3<&0; cat <&3 &"):
-        assert (find_server(ServerKey("container", f"{own}-x", OWN_USER)) is not None) == counts
+        assert (find_server(ServerSearchKey("container", f"{own}-x", OWN_USER)) is not None) == counts
 
 
 def test_machine_counts_unless_it_waits_after_a_migration_by_the_cluster(tmp_path: Path) -> None:

@@ -239,7 +239,7 @@ async def test_new_minor_version_is_pending_until_the_restart(
     (directory / "postgres").write_text(f'#!/bin/sh\nexec {PROGRAMS}/postgres "$@"\n')
     (directory / "postgres").chmod(0o755)
     await ask_as_host(first)
-    assert first.details().pending == (reconfiguration.NEW_BINARIES_LABEL,)
+    assert first.details().pending == (reconfiguration.UPGRADE_RESTART_REASON,)
     await first.offline()
     await first.online()
     await ask_as_host(first)

@@ -189,9 +189,7 @@ def test_only_signals_that_a_query_can_cause_are_transient(process: str, number:
 
 @pytest.mark.parametrize(("online_s", "kind"), [(1.0, FailureKind.GENERAL), (6.0, FailureKind.TRANSIENT)])
 def test_crash_right_after_the_start_counts(online_s: float, kind: FailureKind) -> None:
-    online = phases.ResourceMachineState(
-        phases.ResourceTimings(5.0, 60.0, 180.0), since_s=0.0, phase=phases.Phase.ONLINE
-    )
+    online = phases.StateMachineState(phases.ResourceTimings(5.0, 60.0, 180.0), since_s=0.0, phase=phases.Phase.ONLINE)
     ending, _ = state_machine.step(online, phases.FailureReported(FailureKind.TRANSIENT, "killed"), online_s)
     assert ending.outcome.failure is kind
 

@@ -20,7 +20,7 @@ import pytest
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, processes_with
 from real_nodes.under_watch import until
 
-from quorate.adapters.encryption import generate_key, read_keyring_file
+from quorate.adapters.encryption import generate_key, keyring_from_file
 from quorate.adapters.process.proc import stat_fields
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import check_properties, resolve_properties
@@ -74,7 +74,7 @@ class Node:
         return Open(resource_id, "nfs_share", "share", properties)
 
     def samba(self, resource_id: str = "r", **more: PropertyValue) -> Open:
-        sealed = read_keyring_file(self.secrets).seal(
+        sealed = keyring_from_file(self.secrets).seal(
             ["games=a $x'y"], resource_associated_data(resource_id, "users"), "1"
         )
         properties = {"directory": str(self.folder), "share_name": "files", **more}

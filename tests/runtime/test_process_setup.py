@@ -20,7 +20,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import check_proxy_password_exposure, load
 from quorate.runtime import process_setup
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.process_setup import DAEMON_NICE, can_raise_priority, export_proxy, raise_priority
+from quorate.runtime.process_setup import DAEMON_NICE, can_raise_priority, raise_priority, set_proxy_environment
 from quorate.runtime.proxy import PROXY_URL_VARIABLE, STANDARD_PROXY_VARIABLES, Proxy
 from quorate.runtime.threads import in_thread
 
@@ -42,14 +42,14 @@ def test_variables_of_the_site_reach_only_the_object_store(monkeypatch: pytest.M
 def test_program_leaves_the_cgroup_of_the_daemon_unless_it_is_urgent(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv(process_setup.TOOLS_CGROUP_VARIABLE, str(tmp_path))
+    monkeypatch.setenv(process_setup.TOOLS_CGROUP_ENV_VAR, str(tmp_path))
     (procs := tmp_path / "cgroup.procs").touch()
     for is_urgent, written in ((True, b""), (False, b"0\n")):
         assert ChildProgram(("cat", str(procs)), timeout_s=60, is_urgent=is_urgent).run_blocking().output == written
     for name, problem in (("no-such-program", FileNotFoundError), (str(procs), PermissionError)):
         with pytest.raises(problem):
             ChildProgram((name,), timeout_s=60).run_blocking()
-    monkeypatch.setenv(process_setup.TOOLS_CGROUP_VARIABLE, str(tmp_path / "gone"))
+    monkeypatch.setenv(process_setup.TOOLS_CGROUP_ENV_VAR, str(tmp_path / "gone"))
     assert ChildProgram(("echo", "a  $b"), timeout_s=60, errors="in output").run_blocking().output == b"a  $b\n"
 
 
@@ -125,9 +125,9 @@ def test_priority_rises_exactly_if_the_check_says_that_it_can() -> None:
 def test_a_command_reaches_object_stores_through_the_proxy_of_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in STANDARD_PROXY_VARIABLES:
         monkeypatch.setenv(name, "http://shell.example:1")
-    export_proxy(Proxy())
+    set_proxy_environment(Proxy())
     assert getproxies()["https"] == "http://shell.example:1"
-    export_proxy(Proxy("http://node.example:2"))
+    set_proxy_environment(Proxy("http://node.example:2"))
     assert getproxies()["https"] == "http://node.example:2"
     assert "169.254.169.254" in getproxies()["no"]
 

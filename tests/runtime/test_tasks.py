@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from quorate.runtime import tasks
-from quorate.runtime.tasks import FAILURE_TTL_S, Supervisor, first_completed, start_task
+from quorate.runtime.tasks import TASK_FAILURE_RETENTION_S, Supervisor, first_completed, start_task
 
 
 @pytest.fixture(autouse=True)
@@ -40,7 +40,7 @@ async def test_supervised_work_starts_again_and_its_error_is_remembered_for_a_wh
     await supervisor.run("reports", work)
     assert (errors, supervisor.failures()) == ([], {"reports": "LookupError"})
     assert hidden_faults().count("the task 'reports' has failed") == 2
-    now_s = FAILURE_TTL_S
+    now_s = TASK_FAILURE_RETENTION_S
     assert supervisor.failures() == {}
 
 

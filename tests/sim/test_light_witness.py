@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 from simulator.light_witness import Broke, Broken, TwoAndWitness
 
-from quorate.model.quorum.light_witness import HOLDER_EITHER_NODE, LightWitnessRecord
+from quorate.model.quorum.light_witness import WITNESS_ALLOWS_EITHER_NODE, LightWitnessRecord
 
 BLOCK = 250
 CAUGHT_WITHIN = 1500
@@ -60,7 +60,9 @@ def test_late_write_of_the_record_cannot_let_a_node_without_a_vote_go_on_alone(b
     one, two = world.members.values()
     named = LightWitnessRecord(cluster="c", generation=3, holder=1, claim="1-3")
     world.record, one.seen, two.seen = named, 3, 3
-    world.late = [(named, LightWitnessRecord(cluster="c", generation=4, holder=HOLDER_EITHER_NODE, claim="1-4"))]
+    world.late = [
+        (named, LightWitnessRecord(cluster="c", generation=4, holder=WITNESS_ALLOWS_EITHER_NODE, claim="1-4"))
+    ]
     one.doubt, world.ceding, world.calm = True, 1, True
     world.elect(one)
     for _ in range(6):

@@ -68,4 +68,4 @@ def test_inherited_environment_is_found(code: str) -> None:
 def test_no_further_module_chooses_the_identity_or_priority_of_a_process() -> None:
     files = (*SOURCE.rglob("*.py"), *SOURCE.rglob("*.sh"))
     found = (str(path.relative_to(SOURCE)) for path in files if CHANGES.search(path.read_text()))
-    assert [name for name in found if not name.startswith(tuple(MAY_CHANGE))] == [], "use process_setup.launch_prefix"
+    assert [name for name in found if not name.startswith(tuple(MAY_CHANGE))] == [], "use process_setup.wrapper_argv"

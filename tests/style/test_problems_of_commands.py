@@ -27,9 +27,9 @@ NOTES = {
     "commands/config/history.py:list_changes": "how many changes are not shown",
     "commands/services/resource_type.py:report": "which rule is checked on a machine",
     "database_jobs.py:run_job": "how far a backup or a restore is",
-    "database_jobs.py:confirm_adoption": "what the question after it is about",
+    "database_jobs.py:confirm_data_replacement": "what the question after it is about",
     "commands/databases/postgresql.py:restore": "how to use the restored data later",
-    "remote_hosts.py:echo_step": "what a long command does at the moment",
+    "remote_hosts.py:echo_progress_line": "what a long command does at the moment",
     "commands/nodes/this_machine.py:enrol": "what the command waits for",
 }
 """The functions that print to standard error, and what they print there."""

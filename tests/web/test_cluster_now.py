@@ -19,7 +19,7 @@ from quorate.model import keys
 from quorate.schema.objects import ClusterStatus, WhoAmI
 from quorate.web.daemon_client import DaemonClient
 from quorate.web.live import LiveUpdates
-from quorate.web.rate_limit import MAX_REQUEST_COST_S, ViewRateLimiter
+from quorate.web.rate_limit import MAX_CHARGED_DURATION_S, EndpointRateLimiter
 from quorate.web.status_cache import StatusCache
 from quorate.web.view_cache import ViewCache
 
@@ -77,7 +77,7 @@ async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one
     world: NodeInMemory, tmp_path: Path
 ) -> None:
     async with DaemonClient(tmp_path / "console.sock") as service:
-        budgets = ViewRateLimiter()
+        budgets = EndpointRateLimiter()
         views = ViewCache(service, budgets, lambda: None)
         now, changes = StatusCache(service, views, budgets), service.changes(SESSION)
         assert await anext(changes) is None
@@ -108,7 +108,7 @@ async def test_costly_view_stays_old_for_a_while_and_then_the_pages_are_told(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
     async with DaemonClient(tmp_path / "console.sock") as service:
-        budgets, renewals = ViewRateLimiter(), asyncio.Queue[None]()
+        budgets, renewals = EndpointRateLimiter(), asyncio.Queue[None]()
         views = ViewCache(service, budgets, lambda: renewals.put_nowait(None))
 
         async def groups() -> int:
@@ -117,7 +117,7 @@ async def test_costly_view_stays_old_for_a_while_and_then_the_pages_are_told(
 
         assert await groups() == 2
         now_s = asyncio.get_running_loop().time()
-        budgets.charge(("/v1/cluster",), now_s - MAX_REQUEST_COST_S, now_s)
+        budgets.charge(("/v1/cluster",), now_s - MAX_CHARGED_DURATION_S, now_s)
         await make_group(world, "new")
         assert (await groups(), await groups(), renewals.qsize()) == (2, 2, 0)
         leap(budgets.wait_s("/v1/cluster"))

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
 from quorate.core.authority.timings import DEFAULT_TIMINGS
-from quorate.core.network.sessions import Envelope
+from quorate.core.network.sessions import SessionHeader
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.loop import SendDatagram, SentinelLoop
 from quorate.wire.heartbeat import (
@@ -26,13 +26,13 @@ from quorate.wire.heartbeat import (
 
 KEY = b"k" * 32
 BEAT = Heartbeat(sender=Peer(1, "1.a"), epoch=2, sent_at=3.5, serial=7, up=True, heard=(2, 3), mutual=(2,), ended="1.0")
-ENVELOPE = Envelope(1, 2, 3, 99.9, 1000, echo_here=True)
+ENVELOPE = SessionHeader(1, 2, 3, 99.9, 1000, echo_here=True)
 ACK = Acknowledgement(Peer(2, "2.a"), Peer(1, "1.a"), 2, 3.5)
 
 
 @pytest.mark.parametrize("message", [BEAT, ACK])
 def test_heartbeat_and_acknowledgement_are_read_as_they_were_sent(message: Heartbeat | Acknowledgement) -> None:
-    frame = Frame(message, Envelope(11, 12, 13))
+    frame = Frame(message, SessionHeader(11, 12, 13))
     assert decode_frame(encode_frame(frame, KEY), KEY) == frame
 
 
@@ -49,13 +49,13 @@ def test_heartbeat_in_a_cluster_of_64_nodes_fits_one_ethernet_frame() -> None:
         boot_id="b" * 45,
         log=RaftLogPosition("f" * 16, 10**12),
     )
-    envelope = Envelope(2**56, 2**56, 10**9, 123456.789012345, 10**6)
+    envelope = SessionHeader(2**56, 2**56, 10**9, 123456.789012345, 10**6)
     assert len(encode_frame(Frame(beat, envelope, seen_log=RaftLogPosition("f" * 16, 10**12)), KEY)) <= MAX_FRAME_BYTES
 
 
 @given(position=st.integers(min_value=0), change=st.integers(min_value=1, max_value=255))
 def test_datagram_with_a_changed_byte_is_refused(position: int, change: int) -> None:
-    data = bytearray(encode_frame(Frame(BEAT, Envelope(1, 2, 3)), KEY))
+    data = bytearray(encode_frame(Frame(BEAT, SessionHeader(1, 2, 3)), KEY))
     data[position % len(data)] ^= change
     with pytest.raises(BadDatagram):
         decode_frame(bytes(data), KEY)
@@ -63,7 +63,7 @@ def test_datagram_with_a_changed_byte_is_refused(position: int, change: int) -> 
 
 def test_datagram_with_another_key_is_refused() -> None:
     with pytest.raises(BadDatagram):
-        decode_frame(encode_frame(Frame(BEAT, Envelope(1, 2, 3)), KEY), b"x" * 32)
+        decode_frame(encode_frame(Frame(BEAT, SessionHeader(1, 2, 3)), KEY), b"x" * 32)
 
 
 @given(data=st.binary(max_size=200))

@@ -152,7 +152,7 @@ def test_probes_and_announcements_name_the_address_and_the_machine_that_claims_i
 
 
 def test_lease_renewal_deletes_and_adds_the_element_of_each_family_in_one_batch() -> None:
-    data = rules.build_batch(rules.build_renew_messages("quorate", rules.NFT_FAMILIES, 1400), sequence=5)
+    data = rules.build_batch(rules.build_lease_renewal("quorate", rules.NFT_FAMILIES, 1400), sequence=5)
     messages = netlink.parse_messages(data)
     assert [message.kind for message in messages] == [0x10, *[0xA0E, 0xA0C] * 3, 0x11]
     assert [message.body[0] for message in messages] == [0, 2, 2, 3, 3, 10, 10, 0]

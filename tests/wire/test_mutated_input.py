@@ -36,7 +36,7 @@ from quorate.control.backup.restore_contents import read_contents
 from quorate.control.execution.names import unknown_name_error
 from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Peer, SuspendLimits
 from quorate.core.authority.timings import FAST_TIMINGS
-from quorate.core.network.sessions import Envelope
+from quorate.core.network.sessions import SessionHeader
 from quorate.core.quorum.member_health import find_failure_cause, parse_fsync_metrics
 from quorate.model import keys
 from quorate.model.backup.archive import BACKUP_FORMAT_VERSION, BackupEntry, BackupManifest
@@ -70,7 +70,7 @@ from quorate.wire import sentinel_channel as channel
 from quorate.wire.join_token import BadToken, JoinToken, decode_token, encode_token
 
 KEY: Final = b"k" * 32
-SESSION: Final = Envelope(session=7, to_session=8, counter=9)
+SESSION: Final = SessionHeader(session=7, to_session=8, counter=9)
 MAC: Final = bytes(6)
 TIMEOUT_S: Final = 3.0
 """CPU time for one input. The slowest input needs a small part of it, but a busy machine counts more."""

@@ -72,12 +72,12 @@ class Keyring:
         return keys
 
 
-def read_keyring_file(path: Path) -> Keyring:
+def keyring_from_file(path: Path) -> Keyring:
     """Return a keyring backed by a file."""
     return Keyring(path.read_bytes)
 
 
-def read_keyring_text(text: str) -> Keyring:
+def keyring_from_text(text: str) -> Keyring:
     """Return a keyring backed by a string in key file format."""
     return Keyring(text.encode)
 

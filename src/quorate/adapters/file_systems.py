@@ -26,7 +26,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.hidden_holders import iter_process_dirs, read_fdinfos, signal_user_namespaces
+from quorate.adapters.hidden_holders import iter_process_dirs, read_fdinfos, signal_namespace_holders
 from quorate.files.drbd import is_stopped_device
 from quorate.files.mounts import (
     Mount,
@@ -169,13 +169,13 @@ def shut_down_file_system(mount: Mount, *, flush: bool = False) -> None:
         # After a concurrent unmount, this directory belongs to another file system, perhaps the root one.
         if os.fstat(directory).st_dev != mount.device:
             raise OSError(errno.ESTALE, f"another file system is mounted on {mount.point} now")
-        shut_down_by_fd(directory, flush=flush)
+        shut_down_fs_by_fd(directory, flush=flush)
     finally:
         os.close(directory)
     _write_shutdown_marker(mount)
 
 
-def shut_down_by_fd(directory: int, *, flush: bool = False) -> None:
+def shut_down_fs_by_fd(directory: int, *, flush: bool = False) -> None:
     """Shut down the ext4 or XFS file system of an open directory, so that all I/O fails. Raises OSError."""
     fcntl.ioctl(directory, _SHUT_DOWN, struct.pack("I", _WRITE_EVERYTHING if flush else _WRITE_NOTHING))
 
@@ -297,7 +297,7 @@ def force_release(device: str, number: int) -> int:
     return os.pidfd_open(child)
 
 
-def force_release_network(source: str) -> int:
+def force_release_network_fs(source: str) -> int:
     """Fork a child that kills the processes using a network file system, and unmounts it. Raises OSError.
 
     Return the child's pidfd, and expect another call after the child exits. Return -1 once the mount is gone.
@@ -311,7 +311,7 @@ def force_release_network(source: str) -> int:
                 os.closerange(0, os.sysconf("SC_OPEN_MAX"))
                 _kill_and_unmount(mounts_of_source(source), force=True)  # the server may be unresponsive
                 if not mounts_of_source(source):
-                    signal_user_namespaces(source, 0, signal.SIGKILL)
+                    signal_namespace_holders(source, 0, signal.SIGKILL)
             time.sleep(UNMOUNT_RETRY_DELAY_S)
         finally:
             os._exit(1)
@@ -362,7 +362,7 @@ def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn
                 _unmount_later(mounts)  # nobody waits for programs that still use a mount
                 os._exit(0)
             if not mounts_of_device(device, number):  # only mounts in other namespaces are left
-                signal_user_namespaces(device, number, signal.SIGKILL)
+                signal_namespace_holders(device, number, signal.SIGKILL)
         time.sleep(UNMOUNT_RETRY_DELAY_S)
     finally:  # on any error too, or this child would continue as a second sentinel
         os._exit(1)

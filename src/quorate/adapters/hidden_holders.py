@@ -40,7 +40,7 @@ def iter_process_dirs() -> Iterator[Path]:
     return (entry for entry in Path("/proc").iterdir() if entry.name.isdigit())
 
 
-def signal_user_namespaces(source: str, number: int, signal_number: int) -> list[str]:
+def signal_namespace_holders(source: str, number: int, signal_number: int) -> list[str]:
     """Signal processes that still mount the file system in a non-root user's namespace. Return their names.
 
     Call this only after unmounting, so that only private copies of the mount remain. `number` is the device number, and

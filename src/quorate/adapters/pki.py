@@ -32,7 +32,7 @@ NODE_CERT_VALIDITY_DAYS: Final = 10 * 365
 CLUSTER_CERT_VALIDITY_DAYS: Final = 800
 """Some browsers accept no server certificate that is valid for more than 825 days."""
 CERT_BACKDATE_HOURS: Final = 24
-UNLIMITED_VALIDITY: Final = (
+UNLIMITED_CERT_VALIDITY: Final = (
     dt.datetime(1970, 1, 1, tzinfo=dt.UTC),
     dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC),
 )
@@ -62,14 +62,16 @@ def create_ca(common_name: str) -> CertificateAndKey:
 
 def derive_ca(seed: bytes, common_name: str) -> CertificateAndKey:
     """Derive the CA of a replicated resource from a 32-byte seed, so that every node gets the same key."""
-    return _self_sign(_derive_key(seed), common_name, UNLIMITED_VALIDITY)
+    return _self_sign(_derive_key(seed), common_name, UNLIMITED_CERT_VALIDITY)
 
 
 def derive_replica_certificate(ca: CertificateAndKey, seed: bytes, common_name: str, node: str) -> CertificateAndKey:
     """Derive a replica's private key from `seed`, and issue its certificate for use as TLS server and client."""
     key, usage = _derive_key(seed), [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     subject = _subject(node, NameOID.COMMON_NAME, common_name)
-    return CertificateAndKey(_sign_leaf(ca, key.public_key(), subject, UNLIMITED_VALIDITY, usage, None), _key_pem(key))
+    return CertificateAndKey(
+        _sign_leaf(ca, key.public_key(), subject, UNLIMITED_CERT_VALIDITY, usage, None), _key_pem(key)
+    )
 
 
 def empty_revocation_list(ca: CertificateAndKey) -> bytes:
@@ -78,8 +80,8 @@ def empty_revocation_list(ca: CertificateAndKey) -> bytes:
     builder = (
         x509.CertificateRevocationListBuilder()
         .issuer_name(issuer)
-        .last_update(UNLIMITED_VALIDITY[0])
-        .next_update(UNLIMITED_VALIDITY[1])
+        .last_update(UNLIMITED_CERT_VALIDITY[0])
+        .next_update(UNLIMITED_CERT_VALIDITY[1])
     )
     return builder.sign(_load_key(ca.key), hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 

@@ -171,7 +171,7 @@ class ProgramCgroup:
 
 
 @functools.cache
-def initial_controllers() -> CgroupControllers:
+def cached_controllers() -> CgroupControllers:
     """Return the cgroup controllers as detected by the first call, even if this process changes cgroup later."""
     return find_controllers()
 

@@ -28,7 +28,7 @@ IO_DRAIN_POLL_INTERVAL_S: Final = 0.01
 TAKE_DOWN_RETRY_DELAY_S: Final = 0.1
 
 
-def take_down_in_child(minor: int) -> int:
+def fork_drbd_takedown(minor: int) -> int:
     """Take a DRBD device down in a forked child. Return the child's pidfd, or -1 if it is already down."""
     if drbd.is_stopped(minor):
         return -1

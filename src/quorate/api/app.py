@@ -30,7 +30,7 @@ from quorate.api.inputs import (
 from quorate.api.metrics import METRICS_CONTENT_TYPE, render_metrics
 from quorate.api.query_parameters import check_query
 from quorate.api.routes import (
-    COMPARE_PATH,
+    CONFIG_COMPARE_PATH,
     EVENT_PARAMETERS,
     EVENTS_PATH,
     FORECAST_PATH,
@@ -50,9 +50,9 @@ from quorate.api.worker_jobs import RawRequest, encode_openapi_document, handle_
 from quorate.control.events.stream import EventContext
 from quorate.control.execution.access import ANONYMOUS_CALLER, Caller, Role, require_role
 from quorate.control.execution.caller_context import restrict_context
-from quorate.control.execution.executor import ChangeOutcomeUnknown, DryRunResult, TemporarilyRefused
+from quorate.control.execution.executor import ChangeOutcomeUnknown, DryRunFinished, TemporarilyRefused
 from quorate.control.execution.lookup import find_node, find_or_refuse
-from quorate.control.execution.read_context import freeze_context, not_formed_error
+from quorate.control.execution.read_context import cluster_not_formed_error, freeze_context
 from quorate.control.execution.resource_types import retry_with_types_loaded
 from quorate.control.execution.wait import (
     until_node_restarted,
@@ -141,7 +141,7 @@ def _make_endpoint(
             departure.allow()
         check_query(request.query_params, route.query)
         if route.needs_store and context.view.cluster is None:
-            raise not_formed_error(context)  # an empty response would mean that the cluster has no objects
+            raise cluster_not_formed_error(context)  # an empty response would mean that the cluster has no objects
         text_width = _text_width(context, route, request)
         data = await _receive_body(request, route.body_limit(caller.role))
         if data:  # a caller can hold back the bodies of many requests, and then send them together
@@ -180,7 +180,7 @@ def _make_endpoint(
                 result = await retry_with_types_loaded(
                     limited.types, lambda: call.run_idempotently(handler, makes_one_change=one_change)
                 )
-        except DryRunResult as previewed:
+        except DryRunFinished as previewed:
             result = await _compute_preview(call, route, previewed)
         context.note("trace", "request", method=request.method, path=request.scope["path"], author=call.author)
         if text_width is not None:
@@ -219,7 +219,7 @@ def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
     """Choose the worker process for a request. Slow jobs get separate workers, so they do not delay dry runs."""
     if route.path == FORECAST_PATH:
         return context.workers["forecast" if caller.role > Role.VIEWER else "viewer-forecast"]
-    if route.path == COMPARE_PATH and caller.role is Role.ADMINISTRATOR:
+    if route.path == CONFIG_COMPARE_PATH and caller.role is Role.ADMINISTRATOR:
         return context.workers["plans"]
     return worker_for_caller(caller, context)
 
@@ -253,7 +253,7 @@ async def _check_preview(route: Route, call: ApiCall[Any], request: Request) -> 
     """Repeat the dry run, and raise Refused unless its digest matches the `if_preview` query parameter."""
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
-    except DryRunResult as previewed:
+    except DryRunFinished as previewed:
         try:
             async with asyncio.timeout(PREVIEW_CHECK_TIMEOUT_S):
                 now = (await _compute_preview(call, route, previewed)).preview
@@ -264,7 +264,7 @@ async def _check_preview(route: Route, call: ApiCall[Any], request: Request) -> 
     raise Refused([error("preview_outdated", where="if_preview")])
 
 
-async def _compute_preview(call: ApiCall[Any], route: Route, seen: DryRunResult) -> ChangeResponse:
+async def _compute_preview(call: ApiCall[Any], route: Route, seen: DryRunFinished) -> ChangeResponse:
     current, index = freeze_context(call.context), ROUTES.index(route)
     return await call.worker.run(
         preview_response, current, index, seen.result, seen.changed_view, has_changes=seen.has_changes

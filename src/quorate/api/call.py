@@ -14,7 +14,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import (
     CommittedChange,
-    DryRunResult,
+    DryRunFinished,
     TemporarilyRefused,
     commit_command,
     new_change_context,
@@ -167,7 +167,7 @@ class ApiCall(LocalValue, Generic[InputT]):
         try:
             return await find_committed_change(self.context, change_id, self.author)
         except TemporarilyRefused:
-            with contextlib.suppress(DryRunResult):
+            with contextlib.suppress(DryRunFinished):
                 await handler(replace(self, query={**self.query, "preview": "true"}))
             raise
 
@@ -227,14 +227,14 @@ def _lazy_condition(until: ConditionFactory, done: ChangeResult) -> WaitConditio
     return check
 
 
-CHANGE_PARAMETERS: Final = ("reason", "wait_s", "preview", "if_preview", "change_id", "follow")
+WRITE_QUERY_PARAMETERS: Final = ("reason", "wait_s", "preview", "if_preview", "change_id", "follow")
 """The query parameters of every route that changes something.
 
 A client that retries a request sends the same `change_id`. With `follow`, the request changes nothing and only waits
 for the effect of change `change_id` on the object with that id."""
 
 
-PAGE_PARAMETERS: Final = ("text", "after", "limit")
+PAGINATION_PARAMETERS: Final = ("text", "after", "limit")
 """The query parameters for filtering and paginating a list of named objects."""
 
 
@@ -265,7 +265,7 @@ def command_handler(
     @functools.wraps(command)
     async def handler(call: ApiCall[Any]) -> ChangeResponse:
         given = (*call.path.values(), *(() if isinstance(call.body, NoInput) else (call.body,)))
-        flags = {name: call.flag(name) for name in call.query if name not in CHANGE_PARAMETERS}
+        flags = {name: call.flag(name) for name in call.query if name not in WRITE_QUERY_PARAMETERS}
         return await call.run_change(
             lambda view, change_context: command(view, *given, change_context, **flags), until, steady=steady
         )

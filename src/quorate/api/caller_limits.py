@@ -21,16 +21,16 @@ from quorate.runtime.threads import ThreadLimiter, cpu_time_callback, use_thread
 
 T = TypeVar("T")
 
-THREADS_PER_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 3, Role.OPERATOR: 3, Role.ADMINISTRATOR: 8}
+MAX_THREADS_PER_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 3, Role.OPERATOR: 3, Role.ADMINISTRATOR: 8}
 """Shared by all callers with that role. Callers without a role are joining machines and users who sign in."""
-THREADS_PER_CALLER: Final = 2
+MAX_THREADS_PER_CALLER: Final = 2
 """Per viewer or operator. One thread remains for the other callers with that role."""
-MAX_OPEN_REQUESTS: Final = 48
+MAX_OPEN_REQUESTS_PER_CALLER: Final = 48
 MAX_RUNNING_REQUESTS: Final = 4
 """Maximum concurrent requests of a viewer, or concurrent queries of an operator, on one node.
 
 Each can take many megabytes. Also, the CPU share only delays requests that have not started."""
-CPU_SHARE_PER_CALLER: Final = 0.2
+MAX_CPU_FRACTION_PER_CALLER: Final = 0.2
 CPU_BURST_ALLOWANCE_S: Final = 1.5
 _LIMITED: Final = {Role.VIEWER, Role.OPERATOR}
 """Unauthenticated callers are limited per connection. A shared limit could lock out joining nodes."""
@@ -40,7 +40,7 @@ class _CallerUsage:
     def __init__(self, role: Role, threads: ThreadLimiter) -> None:
         self.open_requests = 0
         self._role = role
-        self._threads = ThreadLimiter(THREADS_PER_CALLER, parent=threads) if role in _LIMITED else threads
+        self._threads = ThreadLimiter(MAX_THREADS_PER_CALLER, parent=threads) if role in _LIMITED else threads
         self._running = asyncio.Semaphore(MAX_RUNNING_REQUESTS)
         self._turn = asyncio.Lock()
         self._used_until_s = 0.0
@@ -74,14 +74,14 @@ class _CallerUsage:
             yield part
 
     def charge(self, used_s: float) -> None:
-        self._used_until_s = max(self._used_until_s, boot_time_s()) + used_s / CPU_SHARE_PER_CALLER
+        self._used_until_s = max(self._used_until_s, boot_time_s()) + used_s / MAX_CPU_FRACTION_PER_CALLER
 
 
 class CallerLimiter:
     """Tracks each caller's requests on one node, and assigns thread pools."""
 
     def __init__(self) -> None:
-        self._threads_of = {role: ThreadLimiter(maximum) for role, maximum in THREADS_PER_ROLE.items()}
+        self._threads_of = {role: ThreadLimiter(maximum) for role, maximum in MAX_THREADS_PER_ROLE.items()}
         self._shares: dict[tuple[str, Role, bool], _CallerUsage] = {}
         """Never deleted, because a share records the CPU time used. Only administrators can create names."""
 
@@ -91,8 +91,8 @@ class CallerLimiter:
         key = caller.name, caller.role, caller.is_console
         if (share := self._shares.get(key)) is None:
             share = self._shares[key] = _CallerUsage(caller.role, self._threads_of[caller.role])
-        if caller.role in _LIMITED and share.open_requests >= MAX_OPEN_REQUESTS:
-            raise Refused([error("too_many_requests", caller=caller.name, maximum=MAX_OPEN_REQUESTS)])
+        if caller.role in _LIMITED and share.open_requests >= MAX_OPEN_REQUESTS_PER_CALLER:
+            raise Refused([error("too_many_requests", caller=caller.name, maximum=MAX_OPEN_REQUESTS_PER_CALLER)])
         share.open_requests += 1
         try:
             yield share

@@ -30,7 +30,7 @@ from quorate.model.problems import Problem, error, to_capped_problems, warning
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import CORE_GROUP_ID, is_desired_online, should_be_online
 
-MAX_REPORTED_FINDINGS: Final = 3
+MAX_REPORTED_REASONS: Final = 3
 
 
 def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tuple[Problem, ...]:
@@ -52,9 +52,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
         return (replica_request_problem(view, done, context.wall_time_s()),)
     found = explain_group(view, group, decision_time_now(context))
     if found.running and (is_clone_instance(group) or view.groups[group].record.is_cloned):
-        reason = (
-            "; ".join(found.findings[:MAX_REPORTED_FINDINGS] or found.waits_for) or "other nodes have the instances"
-        )
+        reason = "; ".join(found.findings[:MAX_REPORTED_REASONS] or found.waits_for) or "other nodes have the instances"
         return (error("instance_unchanged", where=done.name, name=done.name, reason=reason, group=found.group),)
     if not found.why_not_running or _is_running(view, group):
         return (_wrong_node_problem(view, group, began_s),)
@@ -77,7 +75,7 @@ def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]
         return (replica_request_problem(view, done, context.wall_time_s()),)
     found = explain_group(view, group, decision_time_now(context))
     reason = "; ".join(
-        (found.waits_for if found.running or _is_running(view, group) else found.findings)[:MAX_REPORTED_FINDINGS]
+        (found.waits_for if found.running or _is_running(view, group) else found.findings)[:MAX_REPORTED_REASONS]
     )
     steps = "; ".join(found.what_would_help) or _explain_command(found.group)
     return (

@@ -17,14 +17,14 @@ import msgspec
 from quorate.control.execution.lookup import parse_uint
 from quorate.control.execution.names import unknown_value_error
 from quorate.control.execution.pagination import MAX_PAGE_SIZE
-from quorate.model.base import DECODING_ERRORS, Value, prepare_type
+from quorate.model.base import DECODING_ERRORS, Value, prepare_for_decoding
 from quorate.model.problems import Problem, Refused, error, quote_name, to_capped_problems
 
 ValueT = TypeVar("ValueT", bound=Value)
 
 MAX_ERROR_CHARACTERS: Final = 200
 MAX_SHOWN_PROBLEMS: Final = 200
-MAX_BODY_VALUES: Final = 5000
+MAX_JSON_VALUES_PER_BODY: Final = 5000
 """A command validates all values of a request without yielding to the event loop."""
 
 
@@ -47,7 +47,7 @@ def parse_body(data: bytes, kind: type[ValueT], *, is_large: bool = False) -> Va
     if not isinstance(raw, dict):
         raise Refused([error("body_not_object", where="body")])
     if not is_large and _has_too_many_values(raw):
-        raise Refused([error("too_many_values", where="body", maximum=MAX_BODY_VALUES)])
+        raise Refused([error("too_many_values", where="body", maximum=MAX_JSON_VALUES_PER_BODY)])
     return parse_fields(raw, kind)
 
 
@@ -55,7 +55,7 @@ def _has_too_many_values(raw: object) -> bool:
     values = [raw]
     for value in values:
         values.extend(value.values() if isinstance(value, dict) else value if isinstance(value, list) else ())
-        if len(values) > MAX_BODY_VALUES:
+        if len(values) > MAX_JSON_VALUES_PER_BODY:
             return True
     return False
 
@@ -69,7 +69,7 @@ def parse_fields(raw: Mapping[str, Any], kind: type[ValueT]) -> ValueT:
     good: dict[str, Any] = {}
     for name in (known for known in fields if known in raw):
         try:
-            good[name] = msgspec.convert(raw[name], prepare_type(fields[name].type))
+            good[name] = msgspec.convert(raw[name], prepare_for_decoding(fields[name].type))
             unknown += _ignored_fields(raw[name], good[name], name)
         except DECODING_ERRORS as problem:
             why = str(problem)[:MAX_ERROR_CHARACTERS]  # the message can contain the whole invalid value

@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from quorate.api.call import (
-    CHANGE_PARAMETERS,
-    PAGE_PARAMETERS,
+    PAGINATION_PARAMETERS,
+    WRITE_QUERY_PARAMETERS,
     NoInput,
     changed_node_number,
     command_handler,
@@ -119,8 +119,8 @@ class Route(LocalValue, dict=True):
 
     @property
     def preview_role(self) -> Role:
-        """The role that a dry run requires: viewer for the paths in `VIEWER_PREVIEW_PATHS`, else the route's role."""
-        return Role.VIEWER if self.method == "POST" and self.path in VIEWER_PREVIEW_PATHS else self.role
+        """The role that a dry run requires: viewer for the paths in `VIEWER_DRY_RUN_PATHS`, else the route's role."""
+        return Role.VIEWER if self.method == "POST" and self.path in VIEWER_DRY_RUN_PATHS else self.role
 
     @property
     def changes(self) -> bool:
@@ -146,7 +146,7 @@ class Route(LocalValue, dict=True):
         return ChangeResponse if get_origin(found) is Transaction else found
 
 
-VIEWER_PREVIEW_PATHS: Final = frozenset({
+VIEWER_DRY_RUN_PATHS: Final = frozenset({
     "/v1/groups/{name}/start", "/v1/groups/{name}/stop", "/v1/groups/{name}/move",
     "/v1/nodes/{name}/drain", "/v1/nodes/{name}/resume", "/v1/nodes/{name}/stop", "/v1/nodes/{name}/restart",
     "/v1/changes",  # each of its changes needs the role of its own preview
@@ -170,15 +170,18 @@ def _operator_route(
     path: str, handler: Handler, *query: str, runs_on_named_node: bool = False, restarts_node: bool = False
 ) -> Route:
     # A forwarded request cannot be retried, because the node that executes it stops.
-    parameters = (*(["reason", "wait_s", "preview", "if_preview"] if runs_on_named_node else CHANGE_PARAMETERS), *query)
+    parameters = (
+        *(["reason", "wait_s", "preview", "if_preview"] if runs_on_named_node else WRITE_QUERY_PARAMETERS),
+        *query,
+    )
     return Route("POST", path, Role.OPERATOR, handler, parameters, runs_on_named_node, restarts_node)
 
 
 def _administrator_route(method: str, path: str, handler: Handler, *query: str) -> Route:
-    return Route(method, path, Role.ADMINISTRATOR, handler, (*CHANGE_PARAMETERS, *query))
+    return Route(method, path, Role.ADMINISTRATOR, handler, (*WRITE_QUERY_PARAMETERS, *query))
 
 
-COMPARE_PATH: Final = "/v1/configuration/compare"
+CONFIG_COMPARE_PATH: Final = "/v1/configuration/compare"
 FORECAST_PATH: Final = "/v1/forecast"
 HISTORY_PATH: Final = "/v1/history"
 SIGN_IN_LINK_PATH: Final = "/v1/sign-in-link"
@@ -230,12 +233,12 @@ _SINGLE_ROUTES: Final = (
         "/v1/configuration/apply",
         Role.ADMINISTRATOR,
         configuration_handlers.apply_configuration_file,
-        (*CHANGE_PARAMETERS, "ignore_agent"),
+        (*WRITE_QUERY_PARAMETERS, "ignore_agent"),
         max_body_bytes=MAX_CONFIGURATION_BODY_BYTES,
     ),
     Route(
         "POST",
-        COMPARE_PATH,
+        CONFIG_COMPARE_PATH,
         Role.VIEWER,
         configuration_handlers.compare_configuration_file,
         in_worker=True,
@@ -323,7 +326,7 @@ _SINGLE_ROUTES: Final = (
     _administrator_route("DELETE", "/v1/alert-receivers/{name}", command_handler(alert_receivers.delete_receiver)),
     # Not GET: clients retry a GET if the response is lost, which would send the message twice.
     Route("POST", "/v1/alert-receivers/{name}/test", Role.OPERATOR, support_handlers.send_test_alert),
-    _read_route("/v1/groups", paged_handler(objects.list_groups), *PAGE_PARAMETERS),
+    _read_route("/v1/groups", paged_handler(objects.list_groups), *PAGINATION_PARAMETERS),
     _read_route("/v1/places", threaded_handler(candidate_nodes.list_candidate_nodes)),
     _administrator_route("POST", "/v1/groups", command_handler(group.create_group)),
     _read_route("/v1/groups/{name}", object_handlers.show_group, "all"),
@@ -371,7 +374,7 @@ _SINGLE_ROUTES: Final = (
     _read_route("/v1/sets/{name}", query_handler(group_sets.show_group_set)),
     _administrator_route("PATCH", "/v1/sets/{name}", command_handler(group_sets.change_group_set)),
     _administrator_route("DELETE", "/v1/sets/{name}", command_handler(group_sets.delete_group_set)),
-    _read_route("/v1/resources", paged_handler(objects.list_resources), *PAGE_PARAMETERS),
+    _read_route("/v1/resources", paged_handler(objects.list_resources), *PAGINATION_PARAMETERS),
     _read_route("/v1/resource-types", group_handlers.list_types, "text"),
     _read_route("/v1/resource-types/{name}", group_handlers.show_type),
     _administrator_route("PUT", "/v1/resource-types/{name}", group_handlers.register_type),
@@ -490,7 +493,9 @@ _SINGLE_ROUTES: Final = (
 
 ROUTES: Final = (
     *_SINGLE_ROUTES,
-    Route("POST", "/v1/changes", Role.OPERATOR, batch_handler(_SINGLE_ROUTES), (*CHANGE_PARAMETERS, "ignore_agent")),
+    Route(
+        "POST", "/v1/changes", Role.OPERATOR, batch_handler(_SINGLE_ROUTES), (*WRITE_QUERY_PARAMETERS, "ignore_agent")
+    ),
 )
 
 SIGN_IN_PATH: Final = "/v1/sign-in"

@@ -16,7 +16,7 @@ from typing import Final, Literal
 
 from starlette.requests import Request
 
-from quorate.adapters.passwords import DUMMY_HASH, hash_password, verify_password
+from quorate.adapters.passwords import DUMMY_PASSWORD_HASH, hash_password, verify_password
 from quorate.control.cluster import sessions
 from quorate.control.execution.access import Caller
 from quorate.control.execution.context import Context
@@ -45,7 +45,7 @@ MAX_CONCURRENT_PASSWORD_CHECKS: Final = 2
 ATTEMPTS_BEFORE_BACKOFF: Final = 3
 MAX_SIGN_IN_BACKOFF_S: Final = 60
 FAILED_ATTEMPT_TTL_S: Final = 3600.0
-MAX_TRACKED_ADDRESSES: Final = 1000
+MAX_BACKOFF_CLIENT_IPS: Final = 1000
 
 
 class SessionManager:
@@ -151,7 +151,7 @@ class SessionManager:
             async with self._checks:
                 self._check_backoff(request.source)  # other attempts from this address may have failed
                 known = self._context.view.passwords.get(request.name.casefold())
-                expected = known.record.hash if known is not None else DUMMY_HASH
+                expected = known.record.hash if known is not None else DUMMY_PASSWORD_HASH
                 is_right = await in_thread(verify_password, request.password, expected)
         finally:
             self._waiting -= 1
@@ -210,7 +210,7 @@ class SignInBackoff:
             by_name.clear()
         by_name[name] += 1
         self._by_source[source] = by_name, now_s
-        if len(self._by_source) > MAX_TRACKED_ADDRESSES:
+        if len(self._by_source) > MAX_BACKOFF_CLIENT_IPS:
             del self._by_source[next(iter(self._by_source))]
 
     def reset(self, source: str, name: str) -> None:

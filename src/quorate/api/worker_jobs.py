@@ -16,7 +16,7 @@ from quorate.control.execution.access import Caller
 from quorate.control.execution.caller_context import restrict_context
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.context import Context
-from quorate.control.execution.executor import DryRunResult
+from quorate.control.execution.executor import DryRunFinished
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.forecast import preview_change
 from quorate.core.view.cluster_view import ClusterView
@@ -57,7 +57,7 @@ async def _handle(context: Context, request: RawRequest) -> Value:
     call = ApiCall(restrict_context(caller, context), caller, request.path, request.query, body, _query_unsupported)
     try:
         return await call.run_idempotently(route.handler)
-    except DryRunResult as seen:
+    except DryRunFinished as seen:
         return preview_response(context, request.route, seen.result, seen.changed_view, has_changes=seen.has_changes)
 
 

@@ -22,7 +22,9 @@ from quorate.schema.history import PastChanges
 from quorate.schema.objects import GroupView
 
 MAX_POLL_INTERVAL_S: Final = 2.0
-ADOPTION_PENDING_MESSAGE: Final = "the data are not adopted yet, and the node keeps trying; `quorate status` says why"
+DATA_SWITCH_PENDING_MESSAGE: Final = (
+    "the data are not adopted yet, and the node keeps trying; `quorate status` says why"
+)
 
 
 def fetch_group_owner(session: Session, group: str) -> str:
@@ -42,7 +44,7 @@ def run_job(session: Session, node: str, request: DatabaseJobRequest) -> Databas
     return job
 
 
-def archive_commits(session: Session, group: str, *, is_needed: bool) -> DatabaseJobStatus:
+def archive_current_wal(session: Session, group: str, *, is_needed: bool) -> DatabaseJobStatus:
     """Make the PostgreSQL primary archive its current WAL, so that a restore gets all commits.
 
     Raise Refused if backups are not configured. With `is_needed`, also raise it if a running primary cannot archive.
@@ -58,14 +60,14 @@ def archive_commits(session: Session, group: str, *, is_needed: bool) -> Databas
         return DatabaseJobStatus()
 
 
-def confirm_adoption(group: str, node: str, directory: str) -> None:
+def confirm_data_replacement(group: str, node: str, directory: str) -> None:
     """Ask the user to confirm that one node's data will replace that of all replicas. Raise Refused if declined."""
     echo(f"The data in {directory} on {node} will replace the data of group {group} on all nodes.", err=True)
     if prompt("To go on, type the name of the group", "--yes") != group:
         raise Refused([error("adoption_not_confirmed", group=group)])
 
 
-def require_adoptable(session: Session, group: str, node: str) -> None:
+def require_startable_from_node(session: Session, group: str, node: str) -> None:
     """Check with dry runs that the group could restart with `node`'s data as the primary. Raise Refused if not."""
     lasting = list[Problem]()
     for verb, body in (("adopt", AdoptionRequest(node=node)), ("start", None)):
@@ -77,7 +79,7 @@ def require_adoptable(session: Session, group: str, node: str) -> None:
         raise Refused(lasting)
 
 
-def adoption_commands(group: str, node: str, directory: str, done: int = 0) -> str:
+def authoritative_data_commands(group: str, node: str, directory: str, done: int = 0) -> str:
     """Return the three CLI commands that restart a group with the data in `directory`, without the first `done`."""
     steps = (
         ("group", "stop", group, "--wait"),
@@ -92,7 +94,7 @@ def restart_with_restored_data(session: Session, group: str, node: str, director
 
     If interrupted, print the commands that remain to be run.
     """
-    require_adoptable(session, group, node)  # the restore can have taken hours
+    require_startable_from_node(session, group, node)  # the restore can have taken hours
     job = DatabaseJobRequest(
         group=group, id=secrets.token_hex(4), action="inspect", directory=directory, will_adopt=True
     )
@@ -102,14 +104,14 @@ def restart_with_restored_data(session: Session, group: str, node: str, director
         session.change("POST", "groups", group, "stop")  # the adoption is refused if the stop has failed
         changed = session.change("POST", "groups", group, "adopt", body=body)
         if changed.outcome == "failed":
-            session.finish(changed, "", failed=ADOPTION_PENDING_MESSAGE)
+            session.finish(changed, "", failed=DATA_SWITCH_PENDING_MESSAGE)
         changed = session.change("POST", "groups", group, "start")  # the start waits for an adoption in progress
     except BaseException:
         is_adopted = False
         try:  # an interrupted request may still have taken effect
             is_adopted = any(directory in one.record.detail for one in session.fetch(PastChanges, "history").changes)
         finally:
-            commands = adoption_commands(group, node, directory, 2 if is_adopted else 0)
+            commands = authoritative_data_commands(group, node, directory, 2 if is_adopted else 0)
             print_problem(warning("restore_not_finished", group=group, commands=commands))
         raise
     session.finish(changed, "online with the restored data")

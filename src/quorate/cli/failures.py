@@ -31,7 +31,7 @@ _SYNONYMS: Final = (
     ("restart", "reboot", "reload"),
 )
 """Groups of synonymous subcommand names. The first one that exists is suggested."""
-EQUIVALENT_COMMANDS: Final = {
+UNKNOWN_COMMAND_SUGGESTIONS: Final = {
     **{verb: f"group {verb} GROUP" for verb in ("start", "stop", "restart", "move")},
     **dict.fromkeys(("cluster status", "cluster show", "cluster state", "mon", "list", "show", "info"), "status"),
     **dict.fromkeys(("log", "resource log", "resource logs", "group log", "group logs"), "logs NAME"),
@@ -132,7 +132,7 @@ def _suggest_command(noun: str, word: str, known: Collection[str], typed: Collec
     """
     if word == "property" and (mode := next((one for one in typed if one.startswith("maintenance-mode=")), "")):
         return "quorate cluster maintenance" + " --off" * mode.endswith(("=", "=false"))
-    if meant := EQUIVALENT_COMMANDS.get(f"{noun} {word}".strip()):
+    if meant := UNKNOWN_COMMAND_SUGGESTIONS.get(f"{noun} {word}".strip()):
         return f"quorate {meant}"
     same = (verb for verbs in _SYNONYMS if noun and word in verbs for verb in verbs if verb in known)
     found = next(same, "") or suggest_name(word, known)

@@ -24,7 +24,7 @@ from quorate.lab.commands import CommandRequest, ExecutionTarget
 from quorate.model.base import decode
 
 MAX_REQUEST_BYTES: Final = 200_000
-NAMESPACES: Final = ("cgroup", "ipc", "uts", "net", "pid", "mnt")
+NAMESPACES_TO_ENTER: Final = ("cgroup", "ipc", "uts", "net", "pid", "mnt")
 """The namespaces that a command joins, in order. `mnt` is last, because it changes /proc."""
 PRELOADED_PACKAGES: Final = ("quorate.cli", "quorate.control", "quorate.client", "httpx2", "httpcore2")
 
@@ -80,7 +80,9 @@ def _enter(execution_target: ExecutionTarget) -> None:
     if execution_target.control_group:
         Path(execution_target.control_group, "cgroup.procs").write_text(str(os.getpid()))
     if execution_target.first_process:
-        namespaces = [os.open(f"/proc/{execution_target.first_process}/ns/{name}", os.O_RDONLY) for name in NAMESPACES]
+        namespaces = [
+            os.open(f"/proc/{execution_target.first_process}/ns/{name}", os.O_RDONLY) for name in NAMESPACES_TO_ENTER
+        ]
         for namespace in namespaces:
             syscalls.enter_namespace(namespace, 0)
             os.close(namespace)

@@ -65,7 +65,7 @@ def host_name_of(host: str) -> str:
     return host.rpartition("@")[2]
 
 
-def echo_step(text: str) -> None:
+def echo_progress_line(text: str) -> None:
     """Print a progress message to standard error."""
     echo(text, err=True)
 
@@ -75,12 +75,12 @@ def storage_options(storage: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(word for path in storage for word in ("--storage", path))
 
 
-def responder_arguments(storage: tuple[str, ...]) -> tuple[str, ...]:
+def validation_responder_args(storage: tuple[str, ...]) -> tuple[str, ...]:
     """Return the `quorate` arguments that make a machine serve validation requests on stdin and stdout."""
     return ("validate", "--answer", *storage_options(storage))
 
 
-async def measure_hosts(
+async def collect_validation_data(
     hosts: tuple[str, ...],
     ssh: SshSettings,
     storage: tuple[str, ...] = (),
@@ -98,9 +98,13 @@ async def measure_hosts(
         facts = await examine_machine(file_paths, storage)
         return Measurements(machines={socket.gethostname(): facts}, storage=dict.fromkeys(storage, ""))
     openings = {
-        host_name_of(host): open_command_session(ssh.command_for(host, ("quorate", *responder_arguments(storage))))
+        host_name_of(host): open_command_session(
+            ssh.command_for(host, ("quorate", *validation_responder_args(storage)))
+        )
         for host in hosts
     }
     settings = load(file_paths.settings)
-    measured = await measure_machines(openings, settings, echo_step, storage=storage, reserves=reserve, cluster=cluster)
+    measured = await measure_machines(
+        openings, settings, echo_progress_line, storage=storage, reserves=reserve, cluster=cluster
+    )
     return replace(measured, logins={host_name_of(host): host for host in hosts})

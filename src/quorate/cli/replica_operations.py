@@ -10,7 +10,7 @@ from functools import partial
 from shlex import quote
 from typing import Final, Literal
 
-from quorate.cli.remote_hosts import echo_step
+from quorate.cli.remote_hosts import echo_progress_line
 from quorate.cli.session import Session, print_problem
 from quorate.client.errors import CallFailed
 from quorate.model.base import replace
@@ -66,7 +66,7 @@ def rolling_restart(session: Session, group: str) -> ChangeResponse:
     for problem in dict.fromkeys(problem for one in asked for problem in one.warnings):
         print_problem(problem)
     if session.preview:
-        echo_step(f"the replicas on {join_names(others)} would restart, one after the other; then:")
+        echo_progress_line(f"the replicas on {join_names(others)} would restart, one after the other; then:")
         return planned
     session.wait_s = session.timeout_s
     steps = [*others, _SWITCHOVER]
@@ -85,14 +85,14 @@ def _take_steps(session: Session, group: str, primary: str, steps: list[str]) ->
     again = ""
     while True:
         if steps[0] == _SWITCHOVER:
-            echo_step(f"moving the primary away from {primary}, which restarts as a replica")
+            echo_progress_line(f"moving the primary away from {primary}, which restarts as a replica")
             changed = session.change("POST", "groups", group, "move", body=MoveRequest())
             # A replica can lower a limit such as max_connections only after the primary has done so.
             replicas = _wait_for_replicas(session, group).replicas if changed.outcome == "done" else ()
             steps += [one.node for one in replicas if one.pending and one.role in {"complete", "asynchronous"}]
             again = " again, because it could not lower a limit before"
         else:
-            echo_step(f"restarting the replica on {steps[0]}{again}")
+            echo_progress_line(f"restarting the replica on {steps[0]}{again}")
             changed = restart_or_rebuild_replica(session, group, steps[0], "restart")
         if changed.outcome != "done" or len(steps) == 1:
             return changed
@@ -141,5 +141,5 @@ async def _with_progress(request: Callable[[], ChangeResponse], own: Session, gr
         while not (await asyncio.wait({waiting}, timeout=PROGRESS_INTERVAL_S))[0]:
             with contextlib.suppress(CallFailed, Refused):
                 if (state := _state(await in_thread(fetch_replicas, own, group), node)) != said:
-                    echo_step(f"  {node}: {(said := state)}")
+                    echo_progress_line(f"  {node}: {(said := state)}")
     return waiting.result()

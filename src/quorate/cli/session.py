@@ -211,7 +211,7 @@ _TIMEOUT = click.option(
 )
 
 
-def read_command(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
+def read_only_command(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
     """Decorate a read-only command: add `--json` and `--endpoint`, and pass it a `Session`."""
 
     @functools.wraps(function)
@@ -222,7 +222,7 @@ def read_command(function: Callable[Concatenate[Session, P], None]) -> Callable[
     return _JSON(_ENDPOINT(command))
 
 
-def change_command(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
+def modifying_command(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
     """Decorate a modifying command: add `--dry-run`, `--wait` and other options, and pass it a `Session`."""
 
     @functools.wraps(function)
@@ -281,7 +281,7 @@ def refuse_options(condition: str, *names: str) -> None:
         raise Refused([error("option_without_effect", option=option, condition=condition) for option in given])
 
 
-def chosen_flag(**flags: bool) -> str:
+def selected_exclusive_flag(**flags: bool) -> str:
     """Return the name of the flag that is set, or "". Raise Refused if several of these exclusive flags are set."""
     first, *others = [name for name, is_set in flags.items() if is_set] or [""]
     for option in click.get_current_context().command.params:

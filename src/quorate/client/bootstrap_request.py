@@ -25,7 +25,9 @@ MAX_RESPONSE_BYTES: Final = 4 << 20
 V = TypeVar("V", bound=Value)
 
 
-def post_once(url: str, tls: ssl.SSLContext, path: str, body: Value, kind: type[V], *, server_name: str = "") -> V:
+def post_without_retry(
+    url: str, tls: ssl.SSLContext, path: str, body: Value, kind: type[V], *, server_name: str = ""
+) -> V:
     """Send one POST request on a new connection, and return the response.
 
     The server's certificate must be valid for `server_name`, which defaults to the host of `url`. Raise Refused or

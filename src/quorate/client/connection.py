@@ -54,7 +54,7 @@ STREAM_READ_TIMEOUT_S: Final = 40.0
 UNKNOWN_EVENT_ID: Final = "none"
 """An id that no event has. The node then starts the stream with the event `reconnected`."""
 
-IDLE_TIMEOUT_COMMENT: Final = b": no event in time"
+SSE_IDLE_TIMEOUT_COMMENT: Final = b": no event in time"
 """The comment with which a node ends an event stream when the client's idle timeout has passed."""
 RENEW_BEFORE_EXPIRY_DAYS: Final = 60
 """A user's certificate is renewed when it has fewer than this many days left."""
@@ -222,7 +222,7 @@ class Connection:
             try:
                 async with self._using(node), aclosing(node.link.lines(request)) as lines:
                     async for line in lines:
-                        if self._is_closed or line == IDLE_TIMEOUT_COMMENT:
+                        if self._is_closed or line == SSE_IDLE_TIMEOUT_COMMENT:
                             return
                         if line.startswith(b"id: "):
                             sent_id = line.removeprefix(b"id: ").decode(errors="replace")

@@ -16,7 +16,7 @@ from functools import partial
 from typing import Final, TypeVar
 
 from quorate.certificates import TIME_FORMAT, parse_certificate
-from quorate.client.bootstrap_request import NODE_TLS_SERVER_NAME, post_once
+from quorate.client.bootstrap_request import NODE_TLS_SERVER_NAME, post_without_retry
 from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.transports import CONNECT_TIMEOUT_S
 from quorate.model.base import Value
@@ -74,7 +74,7 @@ def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -
         context.sslsocket_class = TlsSocket
         context.load_verify_locations(cadata=ca)
         try:
-            return post_once(url, context, path, request, response_type, server_name=NODE_TLS_SERVER_NAME)
+            return post_without_retry(url, context, path, request, response_type, server_name=NODE_TLS_SERVER_NAME)
         except NoConnection as problem:
             why.append(f"{host}:{port}: {problem}")
         except OutcomeUnknown as problem:

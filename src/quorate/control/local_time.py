@@ -16,7 +16,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 
-NO_NODE_TIMESTAMPS: Final[Mapping[int, float]] = MappingProxyType({})
+EMPTY_NODE_TIMESTAMPS: Final[Mapping[int, float]] = MappingProxyType({})
 
 
 def load_time_zone(name: str) -> tzinfo | None:
@@ -31,7 +31,7 @@ def decision_time_at(
     view: ClusterView,
     wall_s: float,
     up_since_s: Mapping[int, float],
-    joining_since_s: Mapping[int, float] = NO_NODE_TIMESTAMPS,
+    joining_since_s: Mapping[int, float] = EMPTY_NODE_TIMESTAMPS,
 ) -> DecisionTime:
     """Return the time data for placement decisions (local hour, node uptimes) at the Unix time `wall_s`."""
     zone = load_time_zone(view.cluster_spec.time_zone)
@@ -60,7 +60,7 @@ def format_local_time(view: ClusterView, wall_s: float, at_s: float) -> str:
     return format_at_time(view, wall_s, at_s)[len(" at ") :]
 
 
-def month_and_end_at(zone: tzinfo | None, wall_s: float) -> tuple[str, float]:
+def month_and_end_time(zone: tzinfo | None, wall_s: float) -> tuple[str, float]:
     """Return the month at a Unix time, such as 2026-12, and the Unix time at which it ends."""
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     return f"{local.year}-{local.month:02}", _month_begins_s(zone, local.year, local.month + 1)

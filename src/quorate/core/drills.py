@@ -77,7 +77,7 @@ def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTim
 
 
 def _undrainable_group_problems(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> list[Problem]:
-    intent = drain_intent(view.node_intent(drill.node), drill, decision_time.wall_s)
+    intent = with_drill_drain(view.node_intent(drill.node), drill, decision_time.wall_s)
     changed = view.copy_with_writes([(f"{keys.INTENT_NODE}{drill.node}", encode(intent))])
     return [
         error(
@@ -197,12 +197,12 @@ def with_drill_outcome(
     )
 
 
-def drain_intent(intent: NodeIntent, drill: Drill, wall_s: float) -> NodeIntent:
+def with_drill_drain(intent: NodeIntent, drill: Drill, wall_s: float) -> NodeIntent:
     """Return the node's desired state (`intent`), changed so that the drill pauses and drains the node."""
     return replace(intent, paused=True, drain=drill.id, drain_target=0, requested_at_s=wall_s, failback_after_drain="")
 
 
-def resume_intent(intent: NodeIntent, drill: Drill) -> NodeIntent | None:
+def without_drill_drain(intent: NodeIntent, drill: Drill) -> NodeIntent | None:
     """Return the node's desired state with the drill's drain undone; None if this drill did not drain the node."""
     return replace(intent, paused=False, drain="", drain_target=0) if intent.drain == drill.id else None
 

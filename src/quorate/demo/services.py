@@ -47,7 +47,7 @@ PREPARE_MACHINE_SCRIPT: Final = read_script(
 
 CREATE_DATABASE_SCRIPT: Final = read_script(__file__, "make-database", DATA=POSTGRESQL_DATA_DIRECTORY)
 
-FILL_DISKS_SCRIPT: Final = read_script(
+POPULATE_DISKS_SCRIPT: Final = read_script(
     __file__, "fill-disks", ORDERS=disk_path("orders"), DATA=POSTGRESQL_DATA_DIRECTORY, FILES=disk_path("files")
 )
 
@@ -178,7 +178,7 @@ class ServicesDemo(Demo):
         self.disks = SharedDisks(lab, [service.group for service in SERVICES_WITH_DISKS])
         for machine in lab.plan.node_machines:
             self.disks.attach(machine.name)
-        self._shell("node1", FILL_DISKS_SCRIPT)
+        self._shell("node1", POPULATE_DISKS_SCRIPT)
         stack.enter_context(run_power_switch(lab, self.disks.power_off))
         plugs = [word for machine in lab.plan.node_machines for word in ("--node", f"{machine.name}={machine.name}")]
         self.cli("fence", "create", "power-switch", "--agent", FENCE_AGENT_NAME, *plugs)

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 CGROUP_ROOT: Final = Path("/sys/fs/cgroup")
-SANDBOX_CGROUP_PREFIX: Final = "sandbox-"
+RESOURCE_CGROUP_PREFIX: Final = "sandbox-"
 """The name prefix of a cgroup that holds all processes of one resource."""
 _REMOVED: Final = frozenset({errno.ENOENT, errno.ENODEV})
 

@@ -26,10 +26,10 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
-USES_CHECKED_BEFORE_START: Final = frozenset({PathUse.ROOT_OBEYS, PathUse.ROOT_PASSES_ON})
+PATH_USES_CHECKED_AT_START: Final = frozenset({PathUse.ROOT_OBEYS, PathUse.ROOT_PASSES_ON})
 """Uses that the resource host checks before it calls a type. The code that opens or executes a path checks the
 others."""
-USES_REJECTED_IF_UNSAFE: Final = USES_CHECKED_BEFORE_START | {PathUse.PROGRAM, PathUse.ROOT_OPENS}
+PATH_USES_REQUIRING_SAFETY: Final = PATH_USES_CHECKED_AT_START | {PathUse.PROGRAM, PathUse.ROOT_OPENS}
 """Uses for which a failed check means that the path is rejected, or that root could run a user's code."""
 PATH_CHECK_TIMEOUT_S: Final = 2.0
 """Seconds that a configuration change waits for a disk."""

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from quorate.files.cgroups import SANDBOX_CGROUP_PREFIX, cgroup_of
+from quorate.files.cgroups import RESOURCE_CGROUP_PREFIX, cgroup_of
 
 _EXITING: Final = 4
 _KERNEL_THREAD: Final = 0x200000
@@ -93,7 +93,7 @@ def is_managed(process: Process, sentinel: int) -> bool | None:
     if (
         unit is not None
         and group.is_relative_to(unit)
-        and any(one.startswith(SANDBOX_CGROUP_PREFIX) for one in group.parts)
+        and any(one.startswith(RESOURCE_CGROUP_PREFIX) for one in group.parts)
     ):
         return True
     while process.parent not in {0, sentinel}:

@@ -23,7 +23,7 @@ from quorate.files.paths import create_directory, locate_file, write_file
 from quorate.runtime.process_setup import tool_environment
 from quorate.runtime.shell_scripts import read_script, shell_command
 
-PERMISSION_DIRECTORY: Final = Path("/run/quorate/may-run")
+START_PERMISSION_DIRECTORY: Final = Path("/run/quorate/may-run")
 STOP_LIST_DIRECTORY: Final = Path("/run/quorate/must-stop")
 UNIT_DIRECTORY: Final = Path("/etc/systemd/system")
 BLOCKING_DROP_IN_NAME: Final = "~former-cluster.conf"
@@ -134,12 +134,12 @@ def write_stop_list(unit: str, members: Iterable[str]) -> None:
 
 def permission_path(unit: str) -> Path:
     """Return the path of the file without which systemd refuses to start the unit (ConditionPathExists)."""
-    return PERMISSION_DIRECTORY / unit
+    return START_PERMISSION_DIRECTORY / unit
 
 
 def allow_start(unit: str, cgroup: str) -> None:
     """Allow systemd to start the unit. Raises OSError."""
-    PERMISSION_DIRECTORY.mkdir(mode=0o755, parents=True, exist_ok=True)
+    START_PERMISSION_DIRECTORY.mkdir(mode=0o755, parents=True, exist_ok=True)
     permission_path(unit).write_text(cgroup)
 
 
@@ -148,7 +148,7 @@ def forbid_start(unit: str) -> None:
     permission_path(unit).unlink(missing_ok=True)
 
 
-def kill_and_forbid(unit: str, cgroup: str) -> int:
+def kill_unit_and_forbid_start(unit: str, cgroup: str) -> int:
     """Prevent a systemd unit from starting, and kill its processes until its cgroup is gone. Raises OSError.
 
     Return a pidfd that becomes readable once the cgroup is gone, or -1 if it does not exist. One kill is not enough,

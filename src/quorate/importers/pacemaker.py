@@ -42,7 +42,7 @@ from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE, drbd_
 from quorate.model.resources.resource_type import TypeCharacteristic
 from quorate.schema.configuration import AlertReceiverEntry, Configuration
 
-DEFAULT_DIFFERENCE_NOTES: Final = (
+NOTES_ON_DIFFERING_DEFAULTS: Final = (
     "Every resource gets health checks, also without a monitor operation.",
     "Without migration-threshold, a group moves after three restarts in 15 minutes. A failed start counts as one.",
     "If a resource fails permanently, its whole group moves. The number of such moves is limited (failover_threshold).",
@@ -81,7 +81,7 @@ def import_pacemaker(data: bytes, name: str, find_type: ResourceTypeLookup) -> I
         fence_devices=devices,
         alert_receivers=_convert_alerts(report, cib.first("alerts")),
     )
-    return report.finish(configuration, name, DEFAULT_DIFFERENCE_NOTES)
+    return report.finish(configuration, name, NOTES_ON_DIFFERING_DEFAULTS)
 
 
 class _ResourceReader:

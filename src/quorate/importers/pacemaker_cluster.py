@@ -14,14 +14,14 @@ from quorate.model.problems import warning
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE, is_replicated_device
 from quorate.schema.configuration import FenceDeviceEntry, Settings
 
-INTERNAL_OPTIONS: Final = {
+PACEMAKER_INTERNAL_OPTIONS: Final = {
     *("dc-version", "cluster-infrastructure", "cluster-name", "last-lrm-refresh", "expected-quorum-votes"),
     *("cluster-recheck-interval", "dc-deadtime", "cluster-delay", "election-timeout", "shutdown-escalation"),
     *("join-integration-timeout", "join-finalization-timeout", "crmd-integration-timeout", "crmd-finalization-timeout"),
     *("transition-delay", "crmd-transition-delay", "transition-idle-timeout", "cluster-ipc-limit", "batch-limit"),
     *("pe-warn-series-max", "pe-input-series-max", "pe-error-series-max", "stop-orphan-actions", "concurrent-fencing"),
 }
-EQUIVALENT_OPTION_VALUES: Final = {
+REDUNDANT_OPTION_VALUES: Final = {
     "no-quorum-policy": ("stop",),
     "placement-strategy": ("default",),
     "node-health-strategy": ("none",),
@@ -45,7 +45,7 @@ def read_options(report: ImportReport, cib: CibElement) -> NvPairs:
     options = read_nvpairs(report, "cluster_property_set", cib.first("crm_config"))
     for pair in options.values():
         value = pair.value.lower()
-        if pair.name in INTERNAL_OPTIONS or value in EQUIVALENT_OPTION_VALUES.get(pair.name, ()):
+        if pair.name in PACEMAKER_INTERNAL_OPTIONS or value in REDUNDANT_OPTION_VALUES.get(pair.name, ()):
             report.mark_unneeded(pair.part)
         elif pair.name == "no-quorum-policy":
             report.mark_skipped(pair.part, warning("import_quorum_policy", policy=pair.value))

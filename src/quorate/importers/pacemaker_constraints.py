@@ -46,7 +46,7 @@ class OrderStep(NamedTuple):
     action: str
 
 
-def check_imported(
+def check_references_imported(
     drafts: DraftConfiguration, members: ConvertedResources, constraint: CibElement, ids: list[str]
 ) -> bool:
     """Return True if all resources that a constraint names were imported. Otherwise report it as skipped."""
@@ -113,7 +113,7 @@ def _read_colocation(
         (constraint.take("with-rsc"), constraint.take("with-rsc-role")),
         (constraint.take("rsc"), constraint.take("rsc-role")),
     ]
-    if not check_imported(drafts, members, constraint, [own for own, _ in roles]):
+    if not check_references_imported(drafts, members, constraint, [own for own, _ in roles]):
         return None
     if not sets and members[roles[0][0]].cloned and roles[0][1] in PRIMARY_ROLES:
         roles[0] = roles[0][0], ""  # Pacemaker ignores this role for a non-promotable clone
@@ -184,7 +184,7 @@ def add_orders(drafts: DraftConfiguration, members: ConvertedResources, section:
 
 def _add_order(drafts: DraftConfiguration, members: ConvertedResources, constraint: CibElement) -> None:
     report, sets, steps = drafts.report, constraint.all("resource_set"), _steps(constraint)
-    if not check_imported(drafts, members, constraint, [own for step in steps for own in step.ids]):
+    if not check_references_imported(drafts, members, constraint, [own for step in steps for own in step.ids]):
         return None
     # Old files have a score instead of a kind.
     by_score = {"0": "Optional", "INFINITY": "Mandatory"}

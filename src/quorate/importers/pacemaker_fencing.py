@@ -18,8 +18,8 @@ from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport
 from quorate.model.base import MutableState, replace
 from quorate.model.cluster.fencing import (
+    AGENTS_WITHOUT_POWER_OFF,
     FENCE_SETTING_RANGES,
-    NON_POWER_AGENTS,
     PACEMAKER_ONLY_AGENTS,
     RESERVED_AGENT_PARAMETERS,
     FenceAction,
@@ -36,7 +36,7 @@ PLACEMENT_META_ATTRIBUTES: Final = {
     "collocated",
 }
 """Meta attributes that control where Pacemaker monitors a device. In Quorate, any node can call any device."""
-EQUIVALENT_META_VALUES: Final = {"target-role": ("started",), "is-managed": TRUE_VALUES, "maintenance": FALSE_VALUES}
+REDUNDANT_META_VALUES: Final = {"target-role": ("started",), "is-managed": TRUE_VALUES, "maintenance": FALSE_VALUES}
 FENCE_ACTIONS: Final[dict[str, FenceAction]] = {"reboot": "reboot", "off": "off", "poweroff": "off"}
 MAX_FENCING_LEVEL: Final = FENCE_SETTING_RANGES["level"][1]
 
@@ -83,7 +83,7 @@ def _convert_device(
         report.mark_skipped(element, warning("import_fence_agent", name=primitive.id, agent=primitive.agent))
     elif primitive.agent in PACEMAKER_ONLY_AGENTS or "provides" in meta:
         report.mark_skipped(element, warning("import_fence_needs_pacemaker", name=primitive.id, agent=primitive.agent))
-    elif primitive.agent in {*NON_POWER_AGENTS, "fence_dummy"}:
+    elif primitive.agent in {*AGENTS_WITHOUT_POWER_OFF, "fence_dummy"}:
         report.mark_skipped(element, warning("import_fence_no_power", name=primitive.id, agent=primitive.agent))
     elif stopped or not is_fencing_enabled(options):
         report.mark_skipped(element, warning("import_fence_off", name=primitive.id))
@@ -91,7 +91,7 @@ def _convert_device(
         report.mark_skipped(element, warning("import_fence_plugs", name=primitive.id, agent=primitive.agent))
     else:
         for pair in meta.values():
-            equal = pair.name in PLACEMENT_META_ATTRIBUTES or pair.value.lower() in EQUIVALENT_META_VALUES.get(
+            equal = pair.name in PLACEMENT_META_ATTRIBUTES or pair.value.lower() in REDUNDANT_META_VALUES.get(
                 pair.name, ()
             )
             (report.mark_unneeded if equal else report.mark_skipped)(pair.part)

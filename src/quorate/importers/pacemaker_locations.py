@@ -11,7 +11,7 @@ from quorate.importers.drafts import DraftConfiguration, DraftGroup
 from quorate.importers.pacemaker_constraints import (
     ConvertedResource,
     ConvertedResources,
-    check_imported,
+    check_references_imported,
     report_unsupported,
 )
 from quorate.importers.pacemaker_rules import NodeAttributes
@@ -46,7 +46,7 @@ def add_locations(
                 drafts.report.mark_unneeded(constraint)
             else:
                 report_unsupported(drafts, constraint, "a ban on calling a fence device")
-        elif check_imported(drafts, members, constraint, [own]):
+        elif check_references_imported(drafts, members, constraint, [own]):
             _add_location(drafts, constraint, members[own], attributes)
     for group in drafts.groups.values():
         # Pacemaker starts nothing on a node whose scores add up to less than 0.

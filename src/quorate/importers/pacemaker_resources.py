@@ -22,7 +22,7 @@ from quorate.model.problems import warning
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 from quorate.model.resources.resource_type import NEVER_MS
 
-EQUIVALENT_META_VALUES: Final = {
+REDUNDANT_META_VALUES: Final = {
     "target-role": ("started", "promoted", "master"),
     "is-managed": TRUE_VALUES,
     "maintenance": FALSE_VALUES,
@@ -42,7 +42,7 @@ EQUIVALENT_META_VALUES: Final = {
     "master-node-max": ("1",),
 }
 """Meta attribute values, in lowercase, that match Quorate's own behavior."""
-UNUSED_OPERATIONS: Final = {"meta-data", "methods", "validate-all", "reload", "reload-agent"}
+IGNORED_AGENT_OPERATIONS: Final = {"meta-data", "methods", "validate-all", "reload", "reload-agent"}
 """Operations whose timeouts do not matter, because Quorate never calls them on a running resource."""
 CLONE_ACTIONS: Final = {"promote", "demote", "notify"}
 MIGRATION_ACTIONS: Final = {"migrate_to", "migrate_from"}
@@ -59,7 +59,7 @@ def import_meta_attributes(builder: ResourceBuilder, meta: NvPairs, group: Draft
     for pair in meta.values():
         number, time_ms = parse_score(pair.value), parse_duration_ms(pair.value)
         match pair.name:
-            case name if pair.value.lower() in EQUIVALENT_META_VALUES.get(name, ()):
+            case name if pair.value.lower() in REDUNDANT_META_VALUES.get(name, ()):
                 report.mark_unneeded(pair.part)
             case "target-role" if pair.value.lower() == "stopped":
                 report.mark_changed(pair.part, warning("import_stopped", name=builder.name))
@@ -127,7 +127,7 @@ def import_operations(builder: ResourceBuilder, primitive: Primitive, default_ti
     report, timeouts = builder.report, dict[str, tuple[int, SourceItem]]()
     for operation in primitive.operations():
         action = operation.take("name")
-        if action in UNUSED_OPERATIONS or not _is_called(builder, action):
+        if action in IGNORED_AGENT_OPERATIONS or not _is_called(builder, action):
             report.mark_unused(operation, f"which resource {builder.name} does not use")
             continue
         if action not in {"start", "stop", "monitor"} or (action != "monitor" and action in timeouts):

@@ -40,7 +40,7 @@ UMBRELLA_UNITS: Final = {
     "tor": "tor@default",
 }
 """Debian's umbrella units, which only start other units, each with the unit that runs the service."""
-STANDALONE_PACEMAKER_AGENTS: Final = {"Dummy", "Stateful"}
+PORTABLE_PACEMAKER_AGENTS: Final = {"Dummy", "Stateful"}
 COMMON_PROPERTIES: Final = {one.name: one for one in RESOURCE_PROPERTIES}
 
 
@@ -189,7 +189,7 @@ def convert_primitive(
                 element, warning("import_refused", name=element.title, why=f"the agent {agent} {refusal}")
             )
             return None
-        case "ocf", provider if provider != "pacemaker" or agent in STANDALONE_PACEMAKER_AGENTS:
+        case "ocf", provider if provider != "pacemaker" or agent in PORTABLE_PACEMAKER_AGENTS:
             builder = _with_agent(_new_builder(report, find, name, f"ocf:{provider}:{agent}", element), given)
             if builder.manifest is not None and (promote := builder.manifest.find("promote")) and promote.default:
                 builder.draft.properties["promote"] = False  # Pacemaker promotes only instances of a promotable clone

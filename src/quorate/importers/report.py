@@ -15,7 +15,7 @@ from quorate.schema.configuration import Configuration
 from quorate.wire.configuration_file import serialize_configuration
 
 
-class ImportedLine(Value, frozen=True, kw_only=True):
+class ImportReportEntry(Value, frozen=True, kw_only=True):
     """An import report entry: a source item and what it became. An empty `result` means it is not needed."""
 
     line: int
@@ -27,8 +27,8 @@ class ImportResult(Value, frozen=True, kw_only=True):
     """The result of an import: the text of a configuration file, and a report on every part of the source."""
 
     text: str
-    carried_over: tuple[ImportedLine, ...]
-    not_needed: tuple[ImportedLine, ...]
+    carried_over: tuple[ImportReportEntry, ...]
+    not_needed: tuple[ImportReportEntry, ...]
     not_carried_over: tuple[Problem, ...]
     """The parts that were left out or changed their meaning, each with its line and advice."""
 
@@ -84,7 +84,7 @@ class ImportReport:
 
     def __init__(self, source: SourceItem) -> None:
         self._source = source
-        self._lines: list[ImportedLine] = []
+        self._lines: list[ImportReportEntry] = []
         self._problems: list[tuple[int, Problem]] = []
         self._unneeded: list[SourceItem] = []
         self._significant: set[SourceItem] = set()
@@ -95,7 +95,7 @@ class ImportReport:
         """Record that a source item was imported. `result` describes what it became."""
         part.accept()
         self._significant.add(part)
-        self._lines.append(ImportedLine(line=part.line, source=part.title, result=result))
+        self._lines.append(ImportReportEntry(line=part.line, source=part.title, result=result))
 
     def mark_unneeded(self, part: SourceItem) -> None:
         """Record that a source item has no effect, or that Quorate behaves the same without it."""
@@ -105,7 +105,7 @@ class ImportReport:
     def mark_unused(self, part: SourceItem, why: str) -> None:
         """Record that a source item and its children had no effect in the original cluster, and why."""
         part.state = "closed"
-        self._lines.append(ImportedLine(line=part.line, source=f"{part.title}, {why}"))
+        self._lines.append(ImportReportEntry(line=part.line, source=f"{part.title}, {why}"))
 
     def mark_changed(self, part: SourceItem, problem: Problem) -> None:
         """Record a warning that a source item was imported with different behavior."""
@@ -127,7 +127,7 @@ class ImportReport:
         """Return the import's result: the configuration file, with `notes` and the report as a comment header."""
         problems = self.problems()
         needless = (
-            ImportedLine(line=one.line, source=f"{one.title} of {one.parent_title}")
+            ImportReportEntry(line=one.line, source=f"{one.title} of {one.parent_title}")
             for one in self._unneeded
             if one not in self._significant
         )

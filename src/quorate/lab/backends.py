@@ -24,14 +24,14 @@ from quorate.lab.plan import Machine
 from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
 from quorate.runtime.command_lines import python_module_argv
 
-PROCESS_MODULES: Final = {
+MODULE_BY_PROCESS_ROLE: Final = {
     "sentinel": "quorate.node.sentinel.sentinel",
     "daemon": "quorate.node.daemon.main",
     "host": "quorate.resource_host",
     "console": "quorate.web.server",
     "storage": "quorate.node.quorum.storage_process",
 }
-PROCESS_ROLES: Final = (*PROCESS_MODULES, "etcd", "quorum")
+PROCESS_ROLES: Final = (*MODULE_BY_PROCESS_ROLE, "etcd", "quorum")
 """The names of a node's processes, by which fault injection selects them."""
 
 SIGNAL_TIMEOUT_S: Final = 5.0
@@ -189,7 +189,11 @@ def process_role(arguments: Sequence[str]) -> str | None:
     if arguments and Path(arguments[0]).name == "etcd":
         return "quorum" if f"--name={QUORUM_MEMBER_NAME}" in arguments else "etcd"
     return next(
-        (role for role, module in PROCESS_MODULES.items() if tuple(arguments[2:4]) == python_module_argv(module)[2:]),
+        (
+            role
+            for role, module in MODULE_BY_PROCESS_ROLE.items()
+            if tuple(arguments[2:4]) == python_module_argv(module)[2:]
+        ),
         None,
     )
 

@@ -53,7 +53,7 @@ def sync() -> None:
 
 
 @contextlib.contextmanager
-def power_loss(directory: Path, init_process: int) -> Iterator[None]:
+def simulate_power_loss(directory: Path, init_process: int) -> Iterator[None]:
     """Drop the machine's unsynced data after the `with` block has killed its processes. Raises OSError.
 
     The file system is held open during the block, because an unmount would flush it. It is shut down only afterwards,
@@ -70,7 +70,7 @@ def power_loss(directory: Path, init_process: int) -> Iterator[None]:
                 disks.append(held.enter_context(open_root(device)))
         yield
         for disk in disks:
-            file_systems.shut_down_by_fd(disk)
+            file_systems.shut_down_fs_by_fd(disk)
 
 
 @contextlib.contextmanager

@@ -101,7 +101,7 @@ class NamespaceBackend(SharedKernelBackend):
         """
         process = self._init_process(machine)
         self._switch.unplug(machine)
-        with machine_disk.power_loss(self._directory / machine.name, process.pid):
+        with machine_disk.simulate_power_loss(self._directory / machine.name, process.pid):
             cgroup.kill(self._cgroup_of(machine))
             process.kill()
         cgroup.freeze(self._cgroup_of(machine), frozen=False)

@@ -129,7 +129,7 @@ class Machine:
         return f"{self.block}.{self.number}"
 
 
-QUORUM_MODES: Final = ("directory", "share")
+QUORUM_STORAGE_CHOICES: Final = ("directory", "share")
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,9 +183,9 @@ class LabPlan:
             raise LabError("lab_without_shared_directory")
         if self.systemd and not self.namespaces:
             raise LabError("lab_without_namespaces", missing="machines with systemd")
-        if self.quorum not in {"", *QUORUM_MODES}:
+        if self.quorum not in {"", *QUORUM_STORAGE_CHOICES}:
             raise LabError(
-                "input_unknown", kind="quorum storage", name=repr(self.quorum), known=", ".join(QUORUM_MODES)
+                "input_unknown", kind="quorum storage", name=repr(self.quorum), known=", ".join(QUORUM_STORAGE_CHOICES)
             )
         if self.profile not in TIMING_PROFILES:
             raise LabError("input_unknown", kind="profile", name=repr(self.profile), known=", ".join(TIMING_PROFILES))

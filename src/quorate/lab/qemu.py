@@ -23,11 +23,11 @@ from quorate.lab.plan import IMAGE_DIRECTORY, LabError, Machine, VirtualMachineS
 from quorate.lab.systemd_machine import SOURCE_ROOT
 
 QEMU_ARGV: Final = ("qemu-system-x86_64", "-nodefaults", "-display", "none", "--m", "1024")
-DEFAULT_SLOWDOWN: Final = 6
+DEFAULT_CLOCK_SLOWDOWN: Final = 6
 """The default factor by which guest clocks are slowed. Three emulated nodes with the `wide` profile then keep their
 leases on two cores."""
 KVM_PROBE_TIMEOUT_S: Final = 20.0
-MONITOR_TIMEOUT_S: Final = 60.0
+QMP_TIMEOUT_S: Final = 60.0
 CONSOLE_LOG: Final = "console.log"
 
 _KVM: Final = ("-accel", "kvm", "-cpu", "host")
@@ -53,7 +53,7 @@ def prepare_image(directory: Path, wanted: VirtualMachineSettings) -> VirtualMac
     if not wanted.slow and _kvm_works(image):
         return replace(made, slow=1)
     (directory / _SKIPPED).write_bytes(bytes(8))
-    return replace(made, slow=wanted.slow or DEFAULT_SLOWDOWN, is_emulated=True)
+    return replace(made, slow=wanted.slow or DEFAULT_CLOCK_SLOWDOWN, is_emulated=True)
 
 
 def command(
@@ -119,7 +119,7 @@ def slow_clock_environment(directory: Path, hardware: VirtualMachineSettings) ->
     return {"LD_PRELOAD": str(directory / IMAGE_DIRECTORY / "slow-clock.so"), "QUORATE_LAB_SLOW": str(hardware.slow)}
 
 
-def skip_idle_command(directory: Path) -> tuple[str, ...]:
+def fast_forward_command(directory: Path) -> tuple[str, ...]:
     """Return the command of a helper that fast-forwards the guest clocks whenever the host is idle."""
     return ("env", _shared_time(directory), str(directory / IMAGE_DIRECTORY / "skip-idle-time"))
 
@@ -152,7 +152,7 @@ def qmp_command(machine_directory: Path, name: str, /, **arguments: object) -> d
     response: dict[str, Any] = {}
     try:
         with socket.socket(socket.AF_UNIX) as monitor, monitor.makefile() as lines:
-            monitor.settimeout(MONITOR_TIMEOUT_S)
+            monitor.settimeout(QMP_TIMEOUT_S)
             monitor.connect(str(machine_directory / "monitor"))
             for request in ({"execute": "qmp_capabilities"}, {"execute": name, "arguments": arguments}):
                 monitor.sendall(json.dumps(request).encode())

@@ -88,7 +88,7 @@ class SharedDisks:
         for device in self._devices[target.name].values():
             if not file_systems.is_released(device):
                 with machine_disk.open_root(device) as top:
-                    file_systems.shut_down_by_fd(top)
+                    file_systems.shut_down_fs_by_fd(top)
             file_systems.flush_device(device, file_systems.device_number(device))
 
 

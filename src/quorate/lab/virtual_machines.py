@@ -65,7 +65,7 @@ class VirtualMachineBackend(NamespaceBackend):
         if not machine.number:
             super().power_on(machine)
             if machine == self._client and self._hardware.is_emulated:  # the client runs as long as the lab
-                backends.start(self, machine, qemu.skip_idle_command(self._directory), self._directory / "clock.log")
+                backends.start(self, machine, qemu.fast_forward_command(self._directory), self._directory / "clock.log")
             return
         own = self._directory / machine.name
         if not own.exists():

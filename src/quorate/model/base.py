@@ -102,7 +102,7 @@ def encode_all_fields(value: Value) -> bytes:
 
 def _without_defaults(value: Value) -> msgspec.Struct:
     # msgspec does this for the status of 1,000 groups in a tenth of the time that a loop in Python takes.
-    return msgspec.convert(value, prepare_type(_type_without_defaults(type(value))), from_attributes=True)
+    return msgspec.convert(value, prepare_for_decoding(_type_without_defaults(type(value))), from_attributes=True)
 
 
 @cache
@@ -129,7 +129,7 @@ _preparing: Final = threading.RLock()
 _prepared: Final[dict[object, object]] = {}
 
 
-def prepare_type(kind: type[T]) -> type[T]:
+def prepare_for_decoding(kind: type[T]) -> type[T]:
     """Have msgspec analyze `kind` under a lock, and return `kind`. Call this before decoding in threads.
 
     Otherwise msgspec analyzes a type on first use, and crashes the process if two threads do so at once.
@@ -148,6 +148,6 @@ def encode(value: object) -> bytes:
 def decode(data: bytes, kind: type[T], where: str = "value") -> T:
     """Parse JSON as a value of type `kind`. Raise CorruptData if it is invalid."""
     try:
-        return msgspec.json.decode(data, type=prepare_type(kind))
+        return msgspec.json.decode(data, type=prepare_for_decoding(kind))
     except DECODING_ERRORS as error:
         raise CorruptData(where, str(error)) from error

@@ -23,7 +23,7 @@ MAX_REPORTED_PROBLEMS: Final = 10
 MAX_DISPLAYED_NAME_LENGTH: Final = 64
 """Maximum number of characters of a name that are shown or compared."""
 MAX_SUGGESTION_CANDIDATES: Final = 200
-MAX_FULL_NAME_COMPARISONS: Final = 8
+MAX_FUZZY_NAME_COMPARISONS: Final = 8
 """Maximum number of candidates for a suggestion that get the full comparison, which can take milliseconds each."""
 
 
@@ -107,7 +107,7 @@ def suggest_name(name: str, known: Iterable[str]) -> str:
         return matcher.quick_ratio(), entry
 
     candidates = heapq.nlargest(MAX_SUGGESTION_CANDIDATES, folded, likeness)
-    near = difflib.get_close_matches(wrong, heapq.nlargest(MAX_FULL_NAME_COMPARISONS, candidates, shared_letters), n=1)
+    near = difflib.get_close_matches(wrong, heapq.nlargest(MAX_FUZZY_NAME_COMPARISONS, candidates, shared_letters), n=1)
     return folded[near[0]] if near else ""
 
 

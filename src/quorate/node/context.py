@@ -32,7 +32,7 @@ from quorate.runtime.threads import in_thread
 from quorate.telemetry import Measurements
 from quorate.wire import sentinel_channel as channel
 
-MAX_CHECK_WAIT_S: Final = 1.5
+MAX_PERIODIC_TASK_DELAY_S: Final = 1.5
 """The maximum delay of a periodic check while the daemon's main loop is not iterating, as at startup."""
 
 
@@ -226,7 +226,7 @@ class NodeContext:
         due_s = loop.time() + interval_s
         if self._checked_after.get(task, self._steps) == self._steps:  # no step was taken during the last check
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(max(interval_s, MAX_CHECK_WAIT_S)):
+                async with asyncio.timeout(max(interval_s, MAX_PERIODIC_TASK_DELAY_S)):
                     await self.stepped()
         if due_s - loop.time() > interval_s / 10:
             await asyncio.sleep(due_s - loop.time())

@@ -13,10 +13,10 @@ from quorate.schema.incidents import IncidentList, IncidentSummary
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
 from quorate.schema.previews import FailureImpactView, Forecast
 
-LAGGING_DATA_AGE_S: Final = 3.0
-STALE_DATA_AGE_S: Final = 10.0
+DATA_LAG_THRESHOLD_S: Final = 3.0
+STALE_DATA_THRESHOLD_S: Final = 10.0
 GROUP_START_GRACE_S: Final = 10.0
-MAX_VOTER_DOTS: Final = 9
+MAX_VOTERS_DRAWN_AS_DOTS: Final = 9
 """Maximum number of voters that are drawn as dots. More are shown as numbers."""
 
 
@@ -56,13 +56,13 @@ class ClusterSummary(LocalValue):
     def is_stale(self) -> bool:
         """Return True if the page's data may be outdated: the node's cache is too old, or the cluster has no quorum."""
         # Without a majority, lost voters are not recorded, but the cache ages.
-        timeout_s = LAGGING_DATA_AGE_S if self.me.lease_over else STALE_DATA_AGE_S
+        timeout_s = DATA_LAG_THRESHOLD_S if self.me.lease_over else STALE_DATA_THRESHOLD_S
         return self.age_s >= timeout_s or len(self.status.store.voters_up) < self.status.store.majority
 
     @property
     def freshness(self) -> str:
         """Return a label with the age of the cluster data and the node that served it."""
-        if self.age_s < LAGGING_DATA_AGE_S:
+        if self.age_s < DATA_LAG_THRESHOLD_S:
             return f"Live from {self.me.node}"
         return f"As of {self.age_s:.0f} s ago, from {self.me.node}"
 
@@ -96,7 +96,7 @@ def with_display_state(group: GroupView, clock: DisplayClock) -> GroupView:
     return replace(group, state="starting") if is_new else group
 
 
-def is_online_or_stopped(group: GroupView) -> bool:
+def is_online_if_desired(group: GroupView) -> bool:
     """Return True if the group is online, or if its desired state is offline."""
     return group.desired_state == "offline" or group.state == "online"
 
@@ -108,7 +108,7 @@ def is_in_transition(group: GroupView) -> bool:
 
 def unavailable_groups(status: ClusterStatus) -> list[GroupView]:
     """Return the groups that should be online but are not."""
-    return [group for group in status.groups if not is_online_or_stopped(group)]
+    return [group for group in status.groups if not is_online_if_desired(group)]
 
 
 def availability_indicator(status: ClusterStatus) -> StatusIndicator:

@@ -22,7 +22,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
 from typing import Any, Final, assert_never
 
-from quorate.adapters.encryption import read_keyring_file
+from quorate.adapters.encryption import keyring_from_file
 from quorate.adapters.process.launcher import Launcher
 from quorate.model.cluster.versions import PROTOCOL_RELEASE
 from quorate.model.problems import Refused
@@ -51,7 +51,7 @@ from quorate.resource_host.server import CommandConnection, CommandServer
 from quorate.resource_host.settings import HostSettings
 from quorate.resource_host.stray_resources import StrayResourceCleaner
 from quorate.resource_host.type_code import safe_text
-from quorate.resource_host.type_limits import TypeLimits
+from quorate.resource_host.type_limits import ResourceTypeLimiter
 from quorate.resource_host.watchdog_thread import WatchdogThread
 from quorate.resources import UnknownType, find_type, is_ocf_agent_type
 from quorate.runtime.clock import boot_time_s, set_frozen_time_source, total_frozen_s
@@ -94,11 +94,11 @@ class ResourceHostRunner:
         self._tasks: set[asyncio.Task[None]] = set()
         self._stopping = asyncio.Event()
         self._launcher = Launcher(settings.lease)
-        self._type_limits: TypeLimits | None = None
+        self._type_limits: ResourceTypeLimiter | None = None
         if settings.name.startswith(
             DEDICATED_HOST_PREFIX
         ):  # after starting the helper, which must not inherit these limits
-            self._type_limits = TypeLimits(settings.socket.with_suffix(".group"))
+            self._type_limits = ResourceTypeLimiter(settings.socket.with_suffix(".group"))
         self._handles = HandlesClient(settings.name, settings.handles)
         self._watchdog_thread = WatchdogThread(
             asyncio.get_running_loop(),
@@ -120,7 +120,7 @@ class ResourceHostRunner:
         self._sockets: dict[str, ProgramSocket] = {}
         self.start_notes = StartMarkerStore(settings.start_notes, settings.socket.parent, settings.name)
         self._leftovers = StrayResourceCleaner(self.start_notes, self._handles, self._run_agent, self._server.broadcast)
-        self.secret_keys: SecretKeys = read_keyring_file(settings.secret_keys)
+        self.secret_keys: SecretKeys = keyring_from_file(settings.secret_keys)
 
     async def run(self) -> None:
         """Run the resource host until SIGTERM. Raises OSError if its socket cannot be opened."""

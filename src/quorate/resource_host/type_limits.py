@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.process.requests import HELPER_CGROUP_ENV_VAR
-from quorate.adapters.program_cgroups import RESOURCE_HOSTS_CGROUP, LimitsUnavailable, initial_controllers
+from quorate.adapters.program_cgroups import RESOURCE_HOSTS_CGROUP, LimitsUnavailable, cached_controllers
 
 MAX_PROCESSES: Final = 200
 MAX_MEMORY_BYTES: Final = 1 << 30
@@ -29,7 +29,7 @@ KILL_TIMEOUT_S: Final = 1.0
 """The timeout for killed processes to exit."""
 
 
-class TypeLimits:
+class ResourceTypeLimiter:
     """Limits and cleans up the processes that one resource type's code spawns directly."""
 
     def __init__(self, record: Path) -> None:
@@ -47,7 +47,7 @@ class TypeLimits:
         _, hard = resource.getrlimit(resource.RLIMIT_DATA)
         resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, hard))
         with contextlib.suppress(OSError, LimitsUnavailable):
-            parent = initial_controllers().parent("pids")
+            parent = cached_controllers().parent("pids")
             _remove_stale_cgroups(parent)
             home = parent / RESOURCE_HOSTS_CGROUP if (parent / RESOURCE_HOSTS_CGROUP).exists() else parent
             cgroup = parent / f"{CGROUP_PREFIX}{uuid.uuid4().hex}"

@@ -36,7 +36,7 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnline
 
 PODMAN_TIMEOUT_MS: Final = 60_000
 IMAGE_PULL_TIMEOUT_MS: Final = 600_000
-RESERVED_OPTIONS: Final = frozenset(
+RESERVED_PODMAN_OPTIONS: Final = frozenset(
     ("--name", "--restart", "--replace", "--rm", "--detach", "-d", "--pull", "--cgroups", "--log-driver", "--pod")
 )
 """Options of `podman run` that this type sets itself, or that would restart the container or run it elsewhere."""
@@ -157,7 +157,7 @@ class Container(SandboxedService):
         """Start the container. Return when its command runs."""
         await self.terminate()
         settings = self.read_settings(Settings)
-        if own := [word for word in shlex.split(settings.options) if word.partition("=")[0] in RESERVED_OPTIONS]:
+        if own := [word for word in shlex.split(settings.options) if word.partition("=")[0] in RESERVED_PODMAN_OPTIONS]:
             raise CannotComeOnlineAnywhere(f"the cluster decides about {', '.join(own)}; leave that out of options")
         await self._open_sandbox()
         try:

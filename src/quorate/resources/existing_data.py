@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
-from quorate.resources.server_processes import ServerKey, find_server
+from quorate.resources.server_processes import ServerSearchKey, find_server
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow
 
@@ -19,7 +19,7 @@ TAKE_OVER_PROPERTY: Final = PropertyDefinition(
 )
 
 
-async def require_no_server(key: ServerKey) -> None:
+async def require_no_server(key: ServerSearchKey) -> None:
     """Raise MissingForNow if a database server outside the cluster's control uses the data directory.
 
     The error is temporary because the Quorate daemon may stop that server shortly (decision 0298).

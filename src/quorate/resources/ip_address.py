@@ -38,7 +38,7 @@ from quorate.sdk.resource_type import (
 )
 
 NODE_CHECK_PROBE_TIMEOUT_MS: Final = 300
-ARP_MODE_CONDITION: Final = ("mode", ("arp",))
+ONLY_IN_ARP_MODE: Final = ("mode", ("arp",))
 
 MANIFEST: Final = Manifest(
     name="ip_address",
@@ -72,7 +72,7 @@ MANIFEST: Final = Manifest(
         ),
         PropertyDefinition(
             name="subnet_mask",
-            only_with=ARP_MODE_CONDITION,
+            only_with=ONLY_IN_ARP_MODE,
             reference_alias="SubnetMask",
             kind=PropertyKind.STRING,
             form=PropertyForm.IPV4_MASK,
@@ -92,7 +92,7 @@ MANIFEST: Final = Manifest(
         PropertyDefinition(
             name="network",
             reference_alias="Network",
-            only_with=ARP_MODE_CONDITION,
+            only_with=ONLY_IN_ARP_MODE,
             kind=PropertyKind.STRING,
             default="",
             words="name of a network interface, or a network as address/n; empty: the interface with an address in "

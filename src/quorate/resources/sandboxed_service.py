@@ -21,10 +21,10 @@ from quorate.sdk.facilities import CannotStart, Sandbox
 from quorate.sdk.resource_type import ResourceFailed, ResourceType
 
 GENERIC_PROGRAMS: Final = ("busybox", "cat", "ip", "logger", "runuser", "sleep", "su", "sudo", "tail", "tee")
-INITIAL_SCAN_COUNT: Final = 3
+INITIAL_PROCESS_SCANS: Final = 3
 """How many health checks after a start record the service's processes. One is not enough, because a wrapper can exec
 the real program after the start has returned."""
-MAX_RESTART_OVERLAP_S: Final = 5.0
+MAX_DAEMON_OVERLAP_S: Final = 5.0
 """How long before a daemon exits a similar process may have started and still be taken for its restart."""
 
 
@@ -79,7 +79,7 @@ class DaemonTracker:
 
     async def check(self, sandbox: Sandbox) -> None:
         """Raise ResourceFailed if the daemon runs outside the sandbox. Call this after a successful status check."""
-        if self._exited_s is not None or (sandbox.running and self._scans < INITIAL_SCAN_COUNT):
+        if self._exited_s is not None or (sandbox.running and self._scans < INITIAL_PROCESS_SCANS):
             await in_thread(self._scan, sandbox)
         if self.escaped_daemon:
             raise ResourceFailed(f"somebody has restarted it outside the cluster, as {self.escaped_daemon}")
@@ -91,7 +91,7 @@ class DaemonTracker:
         self._known, self._scans = self._known | own, self._scans + 1
         if exited_s is None:
             return
-        since = (exited_s - MAX_RESTART_OVERLAP_S) * os.sysconf("SC_CLK_TCK")
+        since = (exited_s - MAX_DAEMON_OVERLAP_S) * os.sysconf("SC_CLK_TCK")
         gone = self._known - own
         for one in filter(None, map(read_process, process_ids())):
             kind = _kind(one) if one.start_ticks >= since and not one.is_dying else None

@@ -34,7 +34,7 @@ _REDIS: Final = re.compile(r"(redis|valkey)-(server|check-rdb)")
 """On Debian, redis-server is a symlink to redis-check-rdb."""
 
 
-class ServerKey(Value, frozen=True):
+class ServerSearchKey(Value, frozen=True):
     """Search criteria for a server process. `place` is its data directory, libvirt domain or container name."""
 
     type: str
@@ -47,13 +47,13 @@ class ServerKey(Value, frozen=True):
         return (self.user, "root") if self.type == "redis" else (self.user,)
 
     @staticmethod
-    def of(kind: str, resource_id: str, properties: Mapping[str, PropertyValue]) -> ServerKey:
+    def of(kind: str, resource_id: str, properties: Mapping[str, PropertyValue]) -> ServerSearchKey:
         """Build the search criteria for the server of a PostgreSQL, Redis, container or VM resource."""
         if kind == VIRTUAL_MACHINE_TYPE:
-            return ServerKey(kind, str(properties["domain"]))
+            return ServerSearchKey(kind, str(properties["domain"]))
         if kind == "container":
-            return ServerKey(kind, container_name(resource_id), "root")
-        return ServerKey(kind, str(properties["data_directory"]), str(properties["user"]))
+            return ServerSearchKey(kind, container_name(resource_id), "root")
+        return ServerSearchKey(kind, str(properties["data_directory"]), str(properties["user"]))
 
 
 class RunningServer(LocalValue, kw_only=True):
@@ -92,7 +92,7 @@ def user_ids(names: Collection[str]) -> set[int]:
     return found
 
 
-def find_server(key: ServerKey) -> RunningServer | None:
+def find_server(key: ServerSearchKey) -> RunningServer | None:
     """Find the running database server, container or VM that matches `key`. Return None if there is none."""
     users = user_ids(key.users)
     candidates = [found for pid, *_ in processes_of(users) if (found := read_process(pid)) is not None]
@@ -117,7 +117,7 @@ def _read_head(directory: str | Path, name: str, size: int) -> bytes:
         return b""
 
 
-def _postgresql(key: ServerKey, candidates: Sequence[Process]) -> RunningServer | None:
+def _postgresql(key: ServerSearchKey, candidates: Sequence[Process]) -> RunningServer | None:
     if not (found := _working_in(key.place, lambda name: name == "postgres", candidates)):
         return None
     identity = _read_head(key.place, "global/pg_control", 8)
@@ -130,7 +130,7 @@ def _postgresql(key: ServerKey, candidates: Sequence[Process]) -> RunningServer 
     )
 
 
-def _redis(key: ServerKey, candidates: Sequence[Process]) -> RunningServer | None:
+def _redis(key: ServerSearchKey, candidates: Sequence[Process]) -> RunningServer | None:
     servers = [one for one in candidates if "-check-" not in one.name]  # the repair tools are the same executable
     if not (found := _working_in(key.place, _REDIS.fullmatch, servers)):
         return None
@@ -138,7 +138,7 @@ def _redis(key: ServerKey, candidates: Sequence[Process]) -> RunningServer | Non
     return RunningServer(processes=found, title="Redis", data=identity)
 
 
-def _container(key: ServerKey, candidates: Sequence[Process]) -> RunningServer | None:
+def _container(key: ServerSearchKey, candidates: Sequence[Process]) -> RunningServer | None:
     """Find a container's init process, which is the child of a `conmon` process that root runs."""
     monitors = dict[int, str]()
     for process in (one for one in candidates if one.name == "conmon"):
@@ -185,7 +185,7 @@ def find_vm(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> RunningServer |
     return None
 
 
-SERVER_FINDERS: Final[Mapping[str, Callable[[ServerKey, Sequence[Process]], RunningServer | None]]] = {
+SERVER_FINDERS: Final[Mapping[str, Callable[[ServerSearchKey, Sequence[Process]], RunningServer | None]]] = {
     "container": _container,
     "postgresql": _postgresql,
     "redis": _redis,

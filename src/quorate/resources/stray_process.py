@@ -22,7 +22,7 @@ from quorate.model.text.formatting import printable_text
 from quorate.sdk.outside_process import OutsideProcess
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
-MAX_COMMAND_CHARACTERS: Final = 200
+MAX_SHOWN_COMMAND_LENGTH: Final = 200
 QUORATE_MODULE_PREFIX: Final = "quorate."
 
 
@@ -52,7 +52,7 @@ def find_unmanaged_process(
             return found
         if runs or _may_be_same_program(pid, argv, arguments[0]):
             command = shlex.join(argv)  # truncating it could leave part of a secret unmasked
-            shown = printable_text(command if len(command) <= MAX_COMMAND_CHARACTERS else f"{argv[0]} …")
+            shown = printable_text(command if len(command) <= MAX_SHOWN_COMMAND_LENGTH else f"{argv[0]} …")
             raise CannotComeOnlineHere(
                 f"{pid_file} names process {pid} ({shown}). It may be this program, but the cluster did not "
                 f"start it. If it is this program, stop it: kill {pid}. If not, remove the file: rm "

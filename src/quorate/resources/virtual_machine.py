@@ -35,7 +35,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, Resou
 VIRSH_TIMEOUT_MS: Final = 60_000
 MIGRATION_TIMEOUT_MS: Final = 3_600_000
 STATE_POLL_INTERVAL_S: Final = 0.1
-MIGRATION_MARKER_OPTIONS: Final = ("--uri", MIGRATION_MARKER_URI)
+VIRSH_METADATA_OPTIONS: Final = ("--uri", MIGRATION_MARKER_URI)
 
 MANIFEST: Final = Manifest(
     name="virtual_machine",
@@ -212,7 +212,7 @@ class VirtualMachine(ResourceType):
         options = ("--live", "--suspend", *shlex.split(settings.migration_options))
         target = settings.migrate_to.replace("{node}", node)
         try:
-            await self._virsh_checked("metadata", domain, *MIGRATION_MARKER_OPTIONS, *mark)
+            await self._virsh_checked("metadata", domain, *VIRSH_METADATA_OPTIONS, *mark)
             step = self._virsh_checked("migrate", *options, domain, target, timeout_ms=MIGRATION_TIMEOUT_MS)
             await wait_with_progress(self.context, f"the virtual machine moves to {node}", step)
         except ResourceFailed as problem:
@@ -272,7 +272,7 @@ class VirtualMachine(ResourceType):
         return ""
 
     async def _read_marker(self, domain: str) -> str:
-        end = await self._virsh("metadata", domain, *MIGRATION_MARKER_OPTIONS)
+        end = await self._virsh("metadata", domain, *VIRSH_METADATA_OPTIONS)
         return end.output if end.exit_code == 0 else ""
 
     async def _virsh_checked(self, *args: str, timeout_ms: int = VIRSH_TIMEOUT_MS) -> None:

@@ -20,7 +20,7 @@ from dataclasses import KW_ONLY, dataclass, field
 from typing import IO, TYPE_CHECKING, Final, Literal
 
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.process_setup import launch_prefix, tool_environment
+from quorate.runtime.process_setup import tool_environment, wrapper_argv
 
 if TYPE_CHECKING:
     from asyncio.subprocess import Process
@@ -122,7 +122,7 @@ class _Run:
     def __init__(self, program: ChildProgram, owned: contextlib.ExitStack) -> None:
         self._program, self._limit = program, ""
         self.events = owned.enter_context(select.epoll())
-        if prefix := launch_prefix(program.user, is_urgent=program.is_urgent):
+        if prefix := wrapper_argv(program.user, is_urgent=program.is_urgent):
             _check_executable(program.argv[0], program.environment)
         self._process = process = subprocess.Popen(
             (*prefix, *program.argv), env=program.environment, cwd=program.directory, pass_fds=program.descriptors,

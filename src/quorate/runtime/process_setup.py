@@ -28,7 +28,7 @@ DAEMON_OOM_SCORE_ADJ: Final = -900
 
 SYSTEM_PATH: Final = "/usr/sbin:/usr/bin:/sbin:/bin"
 PATH_WITH_USR_LOCAL: Final = f"/usr/local/sbin:/usr/local/bin:{SYSTEM_PATH}"
-TOOLS_CGROUP_VARIABLE: Final = "QUORATE_TOOLS_CGROUP"
+TOOLS_CGROUP_ENV_VAR: Final = "QUORATE_TOOLS_CGROUP"
 """Environment variable in which the sentinel passes the daemon the cgroup for non-urgent programs."""
 
 _NODE_MARKS: Final = ("QUORATE_ROOT", "QUORATE_LAB*")
@@ -42,7 +42,7 @@ _LEAVE_NODE: Final = read_script(__file__, "leave-node")
 
 
 def _inherited(*patterns: str) -> dict[str, str]:
-    names = os.environ.keys() - {TOOLS_CGROUP_VARIABLE, proxy.PROXY_URL_VARIABLE, proxy.NO_PROXY_VARIABLE}
+    names = os.environ.keys() - {TOOLS_CGROUP_ENV_VAR, proxy.PROXY_URL_VARIABLE, proxy.NO_PROXY_VARIABLE}
     return {name: os.environ[name] for name in sorted(names) if any(fnmatchcase(name, one) for one in patterns)}
 
 
@@ -78,7 +78,7 @@ def daemon_environment(chosen: proxy.Proxy) -> dict[str, str]:
     return _inherited(*_FOR_QUORATE, *_FOR_OBJECT_STORES) | chosen.quorate_variables() | standard
 
 
-def export_proxy(chosen: proxy.Proxy) -> None:
+def set_proxy_environment(chosen: proxy.Proxy) -> None:
     """Put the standard proxy variables into `os.environ`, so that a CLI command can reach object stores."""
     os.environ.update(chosen.standard_variables())
 
@@ -88,7 +88,7 @@ def full_environment() -> dict[str, str]:
     return dict(os.environ)
 
 
-def launch_prefix(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tuple[str, ...]:
+def wrapper_argv(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tuple[str, ...]:
     """Return the wrapper commands to prepend to an argv, to set the program's cgroup, priority and user.
 
     Wrappers are used because `preexec_fn` can deadlock in a threaded process. If the parent changed the cgroup after
@@ -96,7 +96,7 @@ def launch_prefix(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tupl
     """
     prefix: tuple[str, ...] = ()
     nice = 0 if is_urgent else max(0, -os.getpriority(os.PRIO_PROCESS, 0))
-    cgroup = "" if is_urgent else os.environ.get(TOOLS_CGROUP_VARIABLE, "")
+    cgroup = "" if is_urgent else os.environ.get(TOOLS_CGROUP_ENV_VAR, "")
     if nice or cgroup:
         prefix += shell_command(_LEAVE_NODE, cgroup)
     if account is not None and os.geteuid() == 0:

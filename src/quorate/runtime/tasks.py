@@ -19,7 +19,7 @@ T = TypeVar("T")
 MIN_BACKOFF_S: Final = 0.25
 MAX_BACKOFF_S: Final = 30.0
 """Maximum restart backoff. The delay doubles with each error that occurs soon after a start."""
-FAILURE_TTL_S: Final = 600.0
+TASK_FAILURE_RETENTION_S: Final = 600.0
 
 log: Final = logging.getLogger("quorate.tasks")
 _running: Final = set[asyncio.Task[Any]]()
@@ -97,5 +97,5 @@ class Supervisor:
 
     def failures(self) -> dict[str, str]:
         """Map each recently failed task to its exception's type. The message is omitted, as it may hold secrets."""
-        since_s = self._now_s() - FAILURE_TTL_S
+        since_s = self._now_s() - TASK_FAILURE_RETENTION_S
         return {name: error for name, (at_s, error) in sorted(self._failed.items()) if at_s > since_s}

@@ -39,8 +39,8 @@ from quorate.schema.objects import GroupView, InterfaceList, NodeView, Placement
 from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse
 from quorate.schema.support import ResourceLog
 from quorate.web.change_pages import ChangePages
-from quorate.web.daemon_client import DaemonClient, RequestFailed, history_or_empty, view_or_none
-from quorate.web.dialogs import CHANGE_WAIT_S, DialogHandler
+from quorate.web.daemon_client import DaemonClient, RequestFailed, history_or_empty, response_or_none
+from quorate.web.dialogs import WAIT_BEFORE_REDIRECT_S, DialogHandler
 from quorate.web.health_pages import HealthPages
 from quorate.web.live import LiveUpdates
 from quorate.web.pages.dialog import undo_path
@@ -54,9 +54,9 @@ from quorate.web.pages.quorum import quorum_page
 from quorate.web.pages.resources import resource_page
 from quorate.web.pages.search import find_action, find_objects, find_page, find_settings, split_settings_query
 from quorate.web.pages.settings import setting_row, value_changes
-from quorate.web.rate_limit import ViewRateLimiter
+from quorate.web.rate_limit import EndpointRateLimiter
 from quorate.web.renderer import Renderer
-from quorate.web.results import RecentResults
+from quorate.web.results import FlashMessageStore
 from quorate.web.security import BodyLimitMiddleware, SecurityHeadersMiddleware, passes_csrf_check, read_form
 from quorate.web.setup_pages import SetupPages
 from quorate.web.sign_in_pages import SignInPages, session_token
@@ -66,10 +66,10 @@ from quorate.web.wizards import WizardPages
 
 Page = Callable[[Request, str], Awaitable[Response]]
 DialogPage = Callable[[Request, str, dict[str, str]], Awaitable[Response]]
-TAIL_LINES: Final = 5
-TAIL_TIMEOUT_S: Final = 2.0
+LOG_EXCERPT_LINES: Final = 5
+LOG_EXCERPT_TIMEOUT_S: Final = 2.0
 """Timeout for fetching the log excerpt that is embedded in a page. A slow node must not delay the page."""
-MAX_LINES: Final = 200
+MAX_LOG_PAGE_LINES: Final = 200
 
 
 class Console:
@@ -78,12 +78,12 @@ class Console:
     After submitting a change, the console waits up to `wait_s` seconds for the effect before showing the next page.
     """
 
-    def __init__(self, daemon: DaemonClient, wait_s: float = CHANGE_WAIT_S) -> None:
-        self._daemon, budgets = daemon, ViewRateLimiter()
+    def __init__(self, daemon: DaemonClient, wait_s: float = WAIT_BEFORE_REDIRECT_S) -> None:
+        self._daemon, budgets = daemon, EndpointRateLimiter()
         self._live = LiveUpdates(daemon)
         self._views = ViewCache(daemon, budgets, self._live.changed)
         self._status = StatusCache(daemon, self._views, budgets)
-        results = self._results = RecentResults(self._live.changed)
+        results = self._results = FlashMessageStore(self._live.changed)
         self._renderer = Renderer(daemon, self._views, self._status, results)
         self._sign_in_pages = SignInPages(daemon, self._renderer)
         self._health = HealthPages(daemon, self._renderer, self._views, results)
@@ -304,7 +304,7 @@ class Console:
     async def _nodes(self, request: Request, session: str) -> Response:
         del request
         summary = await self._renderer.summary(session)
-        found = await view_or_none(self._daemon.read(session, "/v1/checks", CheckList))
+        found = await response_or_none(self._daemon.read(session, "/v1/checks", CheckList))
         checks = checks_table(found).rows if found is not None else ()
         return self._renderer.show("nodes.html", session, summary, "nodes", content=node_rows(summary), checks=checks)
 
@@ -406,7 +406,9 @@ class Console:
         return self._renderer.show("keys.html", session, await self._renderer.summary(session), "more")
 
 
-async def _read_log(daemon: DaemonClient, session: str, resource: ResourceView, lines: int = MAX_LINES) -> ResourceLog:
+async def _read_log(
+    daemon: DaemonClient, session: str, resource: ResourceView, lines: int = MAX_LOG_PAGE_LINES
+) -> ResourceLog:
     """Return a resource's newest log lines. Raises RequestFailed."""
     path = f"/v1/resources/{quote(resource.full_name, safe='')}/log"
     return await daemon.read(session, path, ResourceLog, limit=str(lines))
@@ -419,6 +421,6 @@ async def _log_tail(
         return None
     found = None
     with contextlib.suppress(TimeoutError, RequestFailed):
-        async with asyncio.timeout(TAIL_TIMEOUT_S):
-            found = await _read_log(daemon, session, resource, TAIL_LINES)
+        async with asyncio.timeout(LOG_EXCERPT_TIMEOUT_S):
+            found = await _read_log(daemon, session, resource, LOG_EXCERPT_LINES)
     return log_excerpt(summary.clock, resource, found)

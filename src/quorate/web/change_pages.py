@@ -38,7 +38,7 @@ from quorate.web.pages.resource_dialogs import change_resource_dialog, new_resou
 from quorate.web.renderer import Renderer
 from quorate.web.wizards import WizardPages
 
-ALL_SETTINGS_PLACEHOLDER: Final = "several"
+ALL_SETTINGS_URL_SEGMENT: Final = "several"
 
 
 class ChangePages:
@@ -56,7 +56,7 @@ class ChangePages:
         known = [
             one
             for one in found
-            if one.name in requested.split(",") or (requested == ALL_SETTINGS_PLACEHOLDER and not one.read_only)
+            if one.name in requested.split(",") or (requested == ALL_SETTINGS_URL_SEGMENT and not one.read_only)
         ]
         if not known:
             return self.not_found(request)

@@ -29,7 +29,7 @@ from quorate.schema.users import SignInRequest, SignInResponse
 REQUEST_TIMEOUT_S: Final = 20.0
 HISTORY_TIMEOUT_S: Final = 2.0
 """Timeout for the history, which is read from the store. A page must not hang on an unresponsive store."""
-EVENTS_TIMEOUT_S: Final = 30.0
+EVENT_STREAM_TIMEOUT_S: Final = 30.0
 """Read timeout of the event stream. The daemon sends keepalives more often than this."""
 MAX_CONNECTIONS: Final = 64
 KEEP_ALIVE_S: Final = 2.0
@@ -100,7 +100,9 @@ class DaemonClient:
         """Yield None once connected, then an event for each change in the cluster database. Raises RequestFailed."""
         headers = {"authorization": f"Bearer {session}"}
         url = f"{DAEMON_URL}/v1/events?changes=true"
-        request = HttpRequest("GET", url, timeout_s=EVENTS_TIMEOUT_S, max_bytes=MAX_RESPONSE_BYTES, headers=headers)
+        request = HttpRequest(
+            "GET", url, timeout_s=EVENT_STREAM_TIMEOUT_S, max_bytes=MAX_RESPONSE_BYTES, headers=headers
+        )
         try:
             async with self._http.stream(request) as response:
                 if response.status_code >= 300:
@@ -157,10 +159,10 @@ async def history_or_empty(changes: Awaitable[PastChanges]) -> PastChanges:
 
     Raises RequestFailed if the user lacks access.
     """
-    return await view_or_none(changes) or PastChanges(changes=(), total=0)
+    return await response_or_none(changes) or PastChanges(changes=(), total=0)
 
 
-async def view_or_none(view: Awaitable[V]) -> V | None:
+async def response_or_none(view: Awaitable[V]) -> V | None:
     """Await an API request. Return None on a timeout or server error, e.g. if this node has no quorum.
 
     Raises RequestFailed for client errors, such as missing permissions.

@@ -27,11 +27,11 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.previews import Preview
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.pages.dialog import SETTING_FIELD_PREFIX, Dialog
-from quorate.web.results import OperationResult, RecentResults
+from quorate.web.results import FlashMessageStore, OperationResult
 
-CHANGE_WAIT_S: Final = 1.0
+WAIT_BEFORE_REDIRECT_S: Final = 1.0
 """How long to wait for a change, so that a quick one has taken effect when the next page appears."""
-CHANGE_FOLLOW_TIMEOUT_S: Final = "15"
+PENDING_CHANGE_TIMEOUT_S: Final = "15"
 ROLES: Final = ("viewer", "operator", "administrator")
 
 
@@ -48,7 +48,7 @@ class PageRenderer(Protocol):
 class DialogHandler:
     """Shows dialogs and commits their changes."""
 
-    def __init__(self, daemon: DaemonClient, show: PageRenderer, results: RecentResults, wait_s: float) -> None:
+    def __init__(self, daemon: DaemonClient, show: PageRenderer, results: FlashMessageStore, wait_s: float) -> None:
         self._daemon, self._show, self._results, self._wait_s = daemon, show, results, wait_s
 
     async def respond(self, session: str, summary: ClusterSummary, dialog: Dialog, form: Mapping[str, str]) -> Response:
@@ -130,7 +130,7 @@ class DialogHandler:
             dialog.method,
             dialog.path,
             dialog.body,
-            wait_s=CHANGE_FOLLOW_TIMEOUT_S,
+            wait_s=PENDING_CHANGE_TIMEOUT_S,
             change_id=change_id,
             follow=made.id,
             **dialog.query,

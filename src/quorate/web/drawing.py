@@ -8,7 +8,7 @@ from typing import Final
 from markupsafe import Markup
 
 ROW_HEIGHT_PX: Final = 52
-LANE_WIDTH_PX: Final = 18
+GRAPH_COLUMN_WIDTH_PX: Final = 18
 
 
 def _aria_attributes(label: str) -> Markup:
@@ -71,7 +71,7 @@ def dependency_tree(lanes: Sequence[int], lines: Sequence[tuple[int, int]], sign
     """
 
     def place(row: int) -> tuple[int, int]:
-        return 12 + lanes[row] * LANE_WIDTH_PX, row * ROW_HEIGHT_PX + ROW_HEIGHT_PX // 2
+        return 12 + lanes[row] * GRAPH_COLUMN_WIDTH_PX, row * ROW_HEIGHT_PX + ROW_HEIGHT_PX // 2
 
     parts = Markup()
     for upper, lower in lines:
@@ -79,16 +79,16 @@ def dependency_tree(lanes: Sequence[int], lines: Sequence[tuple[int, int]], sign
         if x1 == x2:
             way = f"M{x1} {y1}V{y2}"
         elif x1 > x2:
-            way = f"M{x1} {y1}V{y2 - LANE_WIDTH_PX}L{x2} {y2}"
+            way = f"M{x1} {y1}V{y2 - GRAPH_COLUMN_WIDTH_PX}L{x2} {y2}"
         else:
-            way = f"M{x1} {y1}L{x2} {y1 + LANE_WIDTH_PX}V{y2}"
+            way = f"M{x1} {y1}L{x2} {y1 + GRAPH_COLUMN_WIDTH_PX}V{y2}"
         parts += Markup('<path d="{}"/>').format(way)
     for row, sign in enumerate(signs):
         x, y = place(row)
         parts += Markup('<use href="#m-{}" class="m-{}" x="{}" y="{}" width="14" height="14"/>').format(
             sign, sign, x - 7, y - 7
         )
-    width, height = 24 + max(lanes, default=0) * LANE_WIDTH_PX, ROW_HEIGHT_PX * len(lanes)
+    width, height = 24 + max(lanes, default=0) * GRAPH_COLUMN_WIDTH_PX, ROW_HEIGHT_PX * len(lanes)
     return Markup('<svg class="tree" width="{}" height="{}" viewBox="0 0 {} {}" aria-hidden="true">{}</svg>').format(
         width, height, width, height, parts
     )

@@ -18,13 +18,13 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.drills import DrillList
 from quorate.schema.fencing import FenceTestResult
 from quorate.schema.objects import WhoAmI
-from quorate.web.daemon_client import DaemonClient, RequestFailed, view_or_none
+from quorate.web.daemon_client import DaemonClient, RequestFailed, response_or_none
 from quorate.web.pages.alerts import alerts_page
 from quorate.web.pages.availability import AvailabilityRow, availability_page, availability_row
-from quorate.web.pages.drills import DRILL_DESCRIPTIONS, SCHEDULE_SETTINGS, drills_page
+from quorate.web.pages.drills import DRILL_DESCRIPTIONS, DRILL_SCHEDULE_SETTING_NAMES, drills_page
 from quorate.web.pages.pagination import CURSOR_PARAMETER, page_links
 from quorate.web.renderer import Renderer
-from quorate.web.results import OperationResult, RecentResults
+from quorate.web.results import FlashMessageStore, OperationResult
 from quorate.web.security import read_form
 from quorate.web.view_cache import ViewCache
 
@@ -36,7 +36,7 @@ TEST_RESULT_WAIT_S: Final = 2.0
 class HealthPages:
     """Request handlers of the pages for availability, alerts and failover drills."""
 
-    def __init__(self, daemon: DaemonClient, renderer: Renderer, views: ViewCache, results: RecentResults) -> None:
+    def __init__(self, daemon: DaemonClient, renderer: Renderer, views: ViewCache, results: FlashMessageStore) -> None:
         self._daemon, self._renderer, self._views, self._results = daemon, renderer, views, results
 
     async def availability(self, request: Request, session: str) -> Response:
@@ -55,7 +55,7 @@ class HealthPages:
 
     async def this_month(self, session: str, me: WhoAmI, group: str) -> AvailabilityRow | None:
         """Return a group's uptime in the current month, or None if the daemon provides no data."""
-        found = await view_or_none(self._views.read_allow_stale(session, me, AVAILABILITY_PATH, AvailabilityList))
+        found = await response_or_none(self._views.read_allow_stale(session, me, AVAILABILITY_PATH, AvailabilityList))
         return next((availability_row(one) for one in found.groups if one.group == group), None) if found else None
 
     async def alerts(self, request: Request, session: str) -> Response:
@@ -120,5 +120,5 @@ class HealthPages:
             "settings",
             content=content,
             kinds=DRILL_DESCRIPTIONS,
-            schedule=SCHEDULE_SETTINGS,
+            schedule=DRILL_SCHEDULE_SETTING_NAMES,
         )

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from typing import Final
 
-from quorate.output.cluster_summary import LAGGING_DATA_AGE_S
+from quorate.output.cluster_summary import DATA_LAG_THRESHOLD_S
 from quorate.runtime.tasks import start_supervised
 from quorate.schema.events import StoreChange
 from quorate.schema.objects import WhoAmI
@@ -108,7 +108,7 @@ class LiveUpdates:
                     if problem.status == 403:
                         del self._sessions[session]
                 else:
-                    is_late = me.as_of is not None and me.as_of.age_s >= LAGGING_DATA_AGE_S
+                    is_late = me.as_of is not None and me.as_of.age_s >= DATA_LAG_THRESHOLD_S
             if is_late or was_late:
                 self.changed()
             was_late = is_late

@@ -9,17 +9,17 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-DEFAULT_TIME_SHARE: Final = 0.02
-WORKER_TIME_SHARES: Final = {"/v1/forecast": 0.1}
+MAX_DAEMON_TIME_FRACTION: Final = 0.02
+MAX_TIME_FRACTION_BY_PATH: Final = {"/v1/forecast": 0.1}
 """Time shares of the endpoints that a worker process computes. Their time includes the worker's startup."""
-MAX_REQUEST_COST_S: Final = 5.0
+MAX_CHARGED_DURATION_S: Final = 5.0
 """Maximum time charged for one request. A slower one was blocked, e.g. waiting for quorum, not computing."""
 BURST_ALLOWANCE_S: Final = 30.0
 ViewKey = tuple[str, ...]
 """The path and query parameters of an API request."""
 
 
-class ViewRateLimiter:
+class EndpointRateLimiter:
     """A rate limiter per API endpoint, based on the time that the daemon took for previous requests."""
 
     def __init__(self) -> None:
@@ -29,8 +29,8 @@ class ViewRateLimiter:
     def charge(self, key: ViewKey, began_s: float, ended_s: float) -> None:
         """Charge a request's duration to the budget of its endpoint. The times are event loop times."""
         self._paid_until_s[key] = max(began_s, self._paid_until_s.get(key, 0.0)) + min(
-            ended_s - began_s, MAX_REQUEST_COST_S
-        ) / WORKER_TIME_SHARES.get(key[0], DEFAULT_TIME_SHARE)
+            ended_s - began_s, MAX_CHARGED_DURATION_S
+        ) / MAX_TIME_FRACTION_BY_PATH.get(key[0], MAX_DAEMON_TIME_FRACTION)
 
     def wait_s(self, *key: str) -> float:
         """Return the seconds until the rate limit allows another request to this endpoint."""

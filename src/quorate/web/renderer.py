@@ -9,7 +9,7 @@ from starlette.responses import HTMLResponse, Response
 
 from quorate.model.text.formatting import capitalize_sentence, format_duration_ms, humanize_identifier, join_names
 from quorate.output.actions import menu_actions
-from quorate.output.cluster_summary import MAX_VOTER_DOTS, ClusterSummary, summarize
+from quorate.output.cluster_summary import MAX_VOTERS_DRAWN_AS_DOTS, ClusterSummary, summarize
 from quorate.output.replicas import backups_text, replica_state_label
 from quorate.output.times import DisplayClock, month_name
 from quorate.schema.incidents import IncidentList
@@ -18,7 +18,7 @@ from quorate.schema.previews import Forecast
 from quorate.web import drawing
 from quorate.web.daemon_client import DaemonClient
 from quorate.web.pages.remedies import parse_remedy
-from quorate.web.results import RecentResults
+from quorate.web.results import FlashMessageStore
 from quorate.web.security import csrf_token
 from quorate.web.status_cache import StatusCache
 from quorate.web.templating import create_environment
@@ -29,7 +29,7 @@ class Renderer:
     """Renders the console's Jinja templates to HTML responses."""
 
     def __init__(
-        self, daemon: DaemonClient, views: ViewCache, status_cache: StatusCache, results: RecentResults
+        self, daemon: DaemonClient, views: ViewCache, status_cache: StatusCache, results: FlashMessageStore
     ) -> None:
         self._daemon, self._views, self._status_cache, self._results = daemon, views, status_cache, results
         self._templates = create_environment()
@@ -47,7 +47,7 @@ class Renderer:
             phase_bar=drawing.phase_bar,
             remedy_of=parse_remedy,
             menu_actions=menu_actions,
-            MAX_DOTS=MAX_VOTER_DOTS,
+            MAX_DOTS=MAX_VOTERS_DRAWN_AS_DOTS,
         )
 
     async def summary(self, session: str) -> ClusterSummary:

@@ -17,7 +17,7 @@ from quorate.runtime.tasks import start_task
 from quorate.schema.changes import ChangeResponse
 from quorate.web.daemon_client import RequestFailed
 
-RESULT_TTL_S: Final = 60.0
+FLASH_MESSAGE_TTL_S: Final = 60.0
 
 
 class OperationResult(LocalValue):
@@ -34,7 +34,7 @@ class OperationResult(LocalValue):
     """The message to show if the outcome is `failed`."""
 
 
-class RecentResults:
+class FlashMessageStore:
     """Stores each session's flash message. Calls `changed` when a pending operation's outcome arrives."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
@@ -46,7 +46,7 @@ class RecentResults:
         """Store a session's flash message, and drop expired ones."""
         now_s = time.monotonic()
         self._results = {key: kept for key, kept in self._results.items() if kept[0] > now_s}
-        self._results[session] = (now_s + RESULT_TTL_S, result)
+        self._results[session] = (now_s + FLASH_MESSAGE_TTL_S, result)
 
     def get(self, session: str) -> OperationResult | None:
         """Return a session's flash message, or None if there is none or it has expired."""

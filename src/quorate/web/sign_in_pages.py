@@ -18,8 +18,8 @@ from quorate.wire.console_connection import bind_session_to_address, cookie_of
 
 SESSION_COOKIE_NAME: Final = "__Host-quorate"
 
-SAVED_FIELD_PREFIX: Final = "typed."
-UNSAVED_FIELDS: Final = frozenset({"csrf_token", "seen", "do"})
+PRESERVED_INPUT_PREFIX: Final = "typed."
+FIELDS_DROPPED_ON_SIGN_IN: Final = frozenset({"csrf_token", "seen", "do"})
 """Fields that are not carried over to a new session, so the user sees the preview again before any change."""
 
 
@@ -81,9 +81,9 @@ class SignInPages:
         back, typed = (
             form.get("back", ""),
             {
-                name.removeprefix(SAVED_FIELD_PREFIX): value
+                name.removeprefix(PRESERVED_INPUT_PREFIX): value
                 for name, value in form.items()
-                if name.startswith(SAVED_FIELD_PREFIX)
+                if name.startswith(PRESERVED_INPUT_PREFIX)
             },
         )
         own = session_token(request)
@@ -122,7 +122,7 @@ def _address_of(request: Request) -> str:
 
 
 async def _user_input(request: Request) -> dict[str, str]:
-    return {name: value for name, value in (await read_form(request)).items() if name not in UNSAVED_FIELDS}
+    return {name: value for name, value in (await read_form(request)).items() if name not in FIELDS_DROPPED_ON_SIGN_IN}
 
 
 def _is_local_path(path: str) -> bool:

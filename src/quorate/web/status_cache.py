@@ -17,7 +17,7 @@ from quorate.runtime.tasks import start_task
 from quorate.schema.events import StoreChange
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed
-from quorate.web.rate_limit import ViewRateLimiter
+from quorate.web.rate_limit import EndpointRateLimiter
 from quorate.web.view_cache import ViewCache, store_position
 
 STATUS_PATH: Final = "/v1/cluster"
@@ -28,7 +28,7 @@ StorePosition = tuple[int, int]
 class StatusCache:
     """Keeps the cached cluster status up to date."""
 
-    def __init__(self, daemon: DaemonClient, views: ViewCache, budgets: ViewRateLimiter) -> None:
+    def __init__(self, daemon: DaemonClient, views: ViewCache, budgets: EndpointRateLimiter) -> None:
         self._daemon, self._views, self._budgets = daemon, views, budgets
         self._status: ClusterStatus | None = None
         self._whole: ClusterStatus | None = None

@@ -14,7 +14,7 @@ from quorate.model.base import MutableState, Value
 from quorate.runtime.tasks import start_task
 from quorate.schema.objects import WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed
-from quorate.web.rate_limit import ViewKey, ViewRateLimiter
+from quorate.web.rate_limit import EndpointRateLimiter, ViewKey
 
 V = TypeVar("V", bound=Value)
 CACHE_TTL_S: Final = 10.0
@@ -39,7 +39,7 @@ class _CacheEntry(MutableState):
 class ViewCache:
     """A cache of API responses, shared by all pages. `renewed` is called when pages should reload."""
 
-    def __init__(self, daemon: DaemonClient, budgets: ViewRateLimiter, renewed: Callable[[], None]) -> None:
+    def __init__(self, daemon: DaemonClient, budgets: EndpointRateLimiter, renewed: Callable[[], None]) -> None:
         self._daemon, self._budgets, self._renewed = daemon, budgets, renewed
         self._entries: dict[ViewKey, _CacheEntry] = {}
         self._renewals: dict[ViewKey, _CacheEntry] = {}

@@ -18,8 +18,8 @@ from quorate.schema.configuration import Configuration
 MAX_NESTING_DEPTH: Final = 10
 """Maximum nesting depth of maps and lists. A valid configuration has at most 7."""
 MAX_VALUES_PER_FILE: Final = 150_000
-"""Maximum number of values in a file. A value with a long path is charged one extra per `PATH_CHARACTERS_PER_VALUE`."""
-PATH_CHARACTERS_PER_VALUE: Final = 200
+"""Maximum number of values in a file. A value with a long path is charged one extra per `PATH_LENGTH_PER_EXTRA_COST`."""
+PATH_LENGTH_PER_EXTRA_COST: Final = 200
 MAX_FILE_PROBLEMS: Final = 50
 TAB: Final = "\t"
 MAX_INLINE_LIST_LENGTH: Final = 90
@@ -142,7 +142,7 @@ class _Reader:
             return ""
         inner = self._open[-1]
         if isinstance(inner.items, list) or inner.key is None:  # a key and its value count as one
-            self._values += 1 + len(inner.path) // PATH_CHARACTERS_PER_VALUE
+            self._values += 1 + len(inner.path) // PATH_LENGTH_PER_EXTRA_COST
         if self._values > MAX_VALUES_PER_FILE:
             self.too_much = True
             self._problems.append(error("file_too_many_values", where=f"line {line}", maximum=MAX_VALUES_PER_FILE))

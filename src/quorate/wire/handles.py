@@ -135,7 +135,7 @@ class BadHandleMessage(Exception):
     """Raised if a received line violates the protocol. The connection must be closed."""
 
 
-def holding_to_json(holding: Handle) -> dict[str, object]:
+def handle_to_json(holding: Handle) -> dict[str, object]:
     """Convert a handle, which identifies a resource's process, address or other OS object, to a JSON object."""
     match holding:
         case ProcessHandle():
@@ -156,8 +156,8 @@ def holding_to_json(holding: Handle) -> dict[str, object]:
             return {"kind": "other", **asdict(holding)}
 
 
-def holding_from_json(value: object) -> Handle:
-    """Parse the output of `holding_to_json`. Raises BadHandleMessage."""
+def handle_from_json(value: object) -> Handle:
+    """Parse the output of `handle_to_json`. Raises BadHandleMessage."""
     match value:
         case {"kind": "process", "pid": int(pid), "start_time_ticks": int(ticks)}:
             return ProcessHandle(pid, ticks)
@@ -199,7 +199,7 @@ def _to_json(message: HandleMessage) -> dict[str, object]:
                 "request_id": message.request_id,
                 "host": message.host,
                 "resource_id": message.resource_id,
-                "holding": holding_to_json(message.holding),
+                "holding": handle_to_json(message.holding),
             }
 
 
@@ -220,7 +220,7 @@ def decode(line: bytes) -> HandleMessage:
             "holding": holding,
         }:
             kind = Register if operation == "register" else Release
-            return kind(request_id, host, resource_id, holding_from_json(holding))
+            return kind(request_id, host, resource_id, handle_from_json(holding))
         case _:
             raise BadHandleMessage(f"not a message: {value!r}")
 

@@ -18,7 +18,7 @@ from functools import lru_cache
 from typing import Final, NamedTuple
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
-from quorate.core.network.sessions import Envelope
+from quorate.core.network.sessions import SessionHeader
 from quorate.model.quorum.member_log import RaftLogPosition
 
 PROTOCOL_VERSION: Final = b"Q2"
@@ -45,7 +45,7 @@ class Frame(NamedTuple):
     """A decoded heartbeat datagram: the message, its session header, and flags about the network path."""
 
     message: Message
-    envelope: Envelope
+    envelope: SessionHeader
     large: bool = False
     """True if the datagram is padded to the MTU, to test that the path carries full-size packets."""
     gets_large: bool = True
@@ -140,7 +140,7 @@ def _frame(data: bytes) -> Frame:
     _check_integers(session, to_session, counter, echo_held_us, path)
     if not session:
         raise ValueError("a sentinel without a session")
-    envelope = Envelope(
+    envelope = SessionHeader(
         session=session,
         to_session=to_session,
         counter=counter,

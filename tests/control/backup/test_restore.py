@@ -33,7 +33,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.problems import Severity
 from quorate.model.records import Put
-from quorate.model.resources.database_jobs import BACKUP_WRITER_KEY
+from quorate.model.resources.database_jobs import BACKUP_WRITE_PERMISSION_KEY
 from quorate.model.resources.group_data import GroupData, StoredValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
@@ -204,7 +204,7 @@ async def test_deleted_object_gets_its_keys_back_and_an_existing_one_keeps_newer
         saved[name] = prefix + (group if prefix == keys.GROUP_DATA else next(iter(world.view.resources_of[group])))
     old, new = (GroupData(keys={"a": StoredValue(value=value, version=1)}) for value in (b"old", b"new"))
     # A restored database must not write to the repository of the original.
-    writer = {BACKUP_WRITER_KEY: old.keys["a"]} if prefix == keys.RESOURCE_DATA else {}
+    writer = {BACKUP_WRITE_PERMISSION_KEY: old.keys["a"]} if prefix == keys.RESOURCE_DATA else {}
     await world.put(*((key, replace(old, keys=old.keys | writer)) for key in saved.values()))
     archive = await kept(world)
     await world.put((saved["web"], new))

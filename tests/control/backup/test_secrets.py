@@ -6,7 +6,7 @@ import pytest
 from in_memory.commands_run import run
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.adapters.encryption import Keyring, generate_key, read_keyring_text
+from quorate.adapters.encryption import Keyring, generate_key, keyring_from_text
 from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
 from quorate.control.cluster.alert_receivers import change_receiver, create_receiver
@@ -23,7 +23,7 @@ from quorate.ports.secret_keys import PASSPHRASE_KEY_NAME, DecryptionError
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice
 
-SAVED = read_keyring_text(f"{PASSPHRASE_KEY_NAME} {'a1' * 32}\n")
+SAVED = keyring_from_text(f"{PASSPHRASE_KEY_NAME} {'a1' * 32}\n")
 PDU = NewFenceDevice(name="PDU", agent="fence_twin", plugs={"node3": "7"}, secrets={"pin": "hush"})
 
 
@@ -70,7 +70,7 @@ async def test_sealed_secret_cannot_be_opened_for_another_object_or_with_another
     with pytest.raises(DecryptionError, match="pin of fence device other"):
         decrypt_secrets(replace(pdu(world), name="other"), world.secret_keys)
     with pytest.raises(DecryptionError, match="which this node does not have"):
-        decrypt_secrets(pdu(world), read_keyring_text(generate_key().decode()))
+        decrypt_secrets(pdu(world), keyring_from_text(generate_key().decode()))
 
 
 async def test_secret_that_is_set_to_the_same_value_changes_nothing(world: NodeInMemory) -> None:
@@ -153,7 +153,7 @@ async def test_secrets_in_a_backup_are_restored_only_with_its_passphrase(world: 
     assert pdu(world) == before, "the same value is no change"
     await set_pin(world, "newer")
     with pytest.raises(Refused) as caught:
-        await put_back(world, archive, read_keyring_text(f"{PASSPHRASE_KEY_NAME} {'b2' * 32}\n"))
+        await put_back(world, archive, keyring_from_text(f"{PASSPHRASE_KEY_NAME} {'b2' * 32}\n"))
     assert "passphrase_wrong" in {problem.code for problem in caught.value.problems}
     assert (await put_back(world, archive)).keys() == {"secret_kept"}
     assert await put_back(world, archive, SAVED) == {}

@@ -17,7 +17,7 @@ from in_memory.task_context import GivenContext
 from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
 from quorate.control.cluster.registered_types import register_type, unregister_type, until_type_distributed
-from quorate.control.execution.executor import DryRunResult, execute, new_change_context
+from quorate.control.execution.executor import DryRunFinished, execute, new_change_context
 from quorate.control.execution.resource_types import EMPTY_TYPE_CATALOG
 from quorate.control.execution.wait import wait_for
 from quorate.control.groups.resource import delete_resource
@@ -192,7 +192,7 @@ async def test_new_version_is_refused_if_a_resource_cannot_use_it(cluster: NodeI
 
 async def test_previews_of_a_registration_and_of_a_restore_run_no_code(cluster: NodeInMemory, tmp_path: Path) -> None:
     code = f"open({str(tmp_path / 'ran')!r}, 'w')"
-    with pytest.raises(DryRunResult):
+    with pytest.raises(DryRunFinished):
         await execute(cluster, register(code), new_change_context(cluster, "ann", "", preview=True))
     await put_type(cluster, code)
     await put_resource(cluster)

@@ -9,7 +9,7 @@ from in_memory.node_in_memory import NodeInMemory
 from quorate.control.cluster.alert_receivers import create_receiver
 from quorate.control.cluster.properties import upgrade_functional_level
 from quorate.control.execution.change import ChangeResult
-from quorate.control.execution.executor import DryRunResult, execute, execute_with_snapshot, new_change_context
+from quorate.control.execution.executor import DryRunFinished, execute, execute_with_snapshot, new_change_context
 from quorate.control.nodes import join as enrolment
 from quorate.control.nodes import join_tokens as tokens
 from quorate.control.queries.objects import show_node
@@ -54,7 +54,7 @@ async def test_functional_level_rises_only_if_all_nodes_are_up_with_the_new_rele
     await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     assert await refused(world) == ["node.node3"]
     await world.put((keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.b")))
-    with pytest.raises(DryRunResult) as seen:
+    with pytest.raises(DryRunFinished) as seen:
         await upgrade(world, preview=True)
     assert isinstance(seen.value.result, ChangeResult)
     assert [problem.code for problem in seen.value.result.warnings] == ["level_would_rise"]

@@ -14,7 +14,7 @@ from quorate.control.cluster import fence_devices as fencing
 from quorate.control.cluster import networks, quorum
 from quorate.control.cluster import properties as cluster
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
-from quorate.control.execution.executor import DryRunResult, execute, new_change_context
+from quorate.control.execution.executor import DryRunFinished, execute, new_change_context
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets
 from quorate.control.groups import resource as resources
@@ -29,7 +29,7 @@ from quorate.model.base import CorruptData, replace
 from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.history.changes import (
     MAX_UNCOMPRESSED_BYTES,
-    ChangeValues,
+    ChangeEditsRecord,
     HistoryPrunePoint,
     KeyEdit,
     pack_edits,
@@ -101,7 +101,7 @@ async def test_history_shows_the_previous_values_of_a_change_and_revert_restores
         "properties.command_line": ("/bin/sleep 9", "/bin/other"),
         "restart_threshold": (3, 9),
     }
-    with pytest.raises(DryRunResult) as seen:
+    with pytest.raises(DryRunFinished) as seen:
         await revert(world, change, preview=True)
     assert seen.value.has_changes
     assert site(world) == ("/bin/other", 9)
@@ -311,8 +311,8 @@ def test_history_compresses_many_values_and_leaves_out_too_many() -> None:
     noise = tuple(
         KeyEdit(key=f"k{n}", after={"text": json.dumps([hash((n, m)) for m in range(60)])}) for n in range(900)
     )
-    assert pack_edits(noise) == ChangeValues(left_out=900)
-    bomb = ChangeValues(packed=zlib.compress(b" " * (MAX_UNCOMPRESSED_BYTES + 1)))
+    assert pack_edits(noise) == ChangeEditsRecord(left_out=900)
+    bomb = ChangeEditsRecord(packed=zlib.compress(b" " * (MAX_UNCOMPRESSED_BYTES + 1)))
     with pytest.raises(CorruptData, match="larger than"):
         unpack_edits(bomb, "past/1")
 

@@ -21,7 +21,7 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageStatus
-from quorate.model.quorum.light_witness import HOLDER_CLOSED, HOLDER_EITHER_NODE
+from quorate.model.quorum.light_witness import WITNESS_ALLOWS_EITHER_NODE, WITNESS_ALLOWS_NO_NODE
 from quorate.schema.quorum import QuorumRequest
 
 SPEC = QuorumSpec(model="light_witness", kind="share", path="/mnt/witness", profile="fast")
@@ -41,7 +41,7 @@ async def three(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 
 
 def status(
-    node: int, seen_holder: int = HOLDER_EITHER_NODE, *, record_opened: bool = True, **fields: object
+    node: int, seen_holder: int = WITNESS_ALLOWS_EITHER_NODE, *, record_opened: bool = True, **fields: object
 ) -> tuple[str, QuorumStorageStatus]:
     told = QuorumStorageStatus(incarnation=f"{node}.a", seen_holder=seen_holder, record_opened=record_opened, **fields)  # type: ignore[arg-type]
     return keys.node_status_key(node, "quorum"), told
@@ -155,6 +155,8 @@ async def test_light_witness_names_the_remaining_node_if_the_other_one_is_stoppi
     await two.put((f"{keys.INTENT_NODE}2", NodeIntent(stopping=True)))
     assert (desired_record_holder(two.view, 1, 2), desired_record_holder(two.view, 2, 1)) == (1, 1)
     await two.put((f"{keys.INTENT_NODE}1", NodeIntent(stopping=True)))
-    assert desired_record_holder(two.view, 1, 2) == HOLDER_EITHER_NODE, "where both stop nobody takes the other's vote"
+    assert desired_record_holder(two.view, 1, 2) == WITNESS_ALLOWS_EITHER_NODE, (
+        "where both stop nobody takes the other's vote"
+    )
     await two.put((keys.SPEC_QUORUM, replace(SPEC, model="node_majority")))
-    assert desired_record_holder(two.view, 1, 2) == HOLDER_CLOSED
+    assert desired_record_holder(two.view, 1, 2) == WITNESS_ALLOWS_NO_NODE

@@ -9,7 +9,7 @@ import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
-from quorate.control.execution.executor import DryRunResult, execute, new_change_context
+from quorate.control.execution.executor import DryRunFinished, execute, new_change_context
 from quorate.control.groups import group as groups
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries.explain import explain_group_view
@@ -55,7 +55,7 @@ async def test_explanation_of_a_group_has_the_reason_for_each_node_as_data(world
 
 async def test_preview_has_the_reasons_as_data_for_moves_and_for_groups_that_wait(world: NodeInMemory) -> None:
     change = new_change_context(world, "ann", "", preview=True)
-    with pytest.raises(DryRunResult) as previewed:
+    with pytest.raises(DryRunFinished) as previewed:
         await execute(world, lambda v, o: nodes.drain_node(v, "node1", DrainRequest(), o), change)
     move = preview_change(world, previewed.value.changed_view, "x").steps[0]
     assert [(one.code, one.node) for one in move.reason_data] == [("node_draining", "node1"), ("only_one", "node2")]

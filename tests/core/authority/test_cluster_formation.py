@@ -75,14 +75,14 @@ class World:
         suspicion = SuspicionRecord(id="1.b.f1", author=1, epoch=3)
         revision = self.member(node, up=True, suspicion=suspicion)
         outcome = ResponseOutcome(self.now, CommitResult(StorePosition(1, revision), succeeded=True))
-        self.formation.handle_outcome(purposes.SuspectBeforeForming(f"{node}.a"), outcome, self.now)
+        self.formation.handle_outcome(purposes.SuspectOldCoordinator(f"{node}.a"), outcome, self.now)
 
 
 def test_starting_node_suspects_the_coordinator_only_after_the_suspicion_time() -> None:
     world = World()
     assert world.step(FAST_TIMINGS.suspicion_s * 0.9) == []
     assert [request.purpose for request in world.step(FAST_TIMINGS.suspicion_s * 0.2)] == [
-        purposes.SuspectBeforeForming("2.a")
+        purposes.SuspectOldCoordinator("2.a")
     ]
 
 
@@ -133,7 +133,7 @@ def test_wait_starts_again_when_another_node_becomes_coordinator() -> None:
     world.member(2, up=False)
     world.write(keys.COORDINATOR, CoordinatorRecord(node=3, epoch=4))
     (request,) = world.step(FAST_TIMINGS.declaration_wait_s * 1.1)
-    assert request.purpose == purposes.SuspectBeforeForming("3.a")
+    assert request.purpose == purposes.SuspectOldCoordinator("3.a")
 
 
 @pytest.mark.parametrize(
@@ -177,7 +177,7 @@ def test_coordinator_that_cleared_the_suspicion_is_suspected_again_after_one_wai
     assert world.step() == []
     assert world.step(FAST_TIMINGS.declaration_wait_s * 0.9) == []
     assert [request.purpose for request in world.step(FAST_TIMINGS.declaration_wait_s * 0.2)] == [
-        purposes.SuspectBeforeForming("2.a")
+        purposes.SuspectOldCoordinator("2.a")
     ]
 
 

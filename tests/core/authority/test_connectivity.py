@@ -10,9 +10,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quorate.core.authority.connectivity import (
-    ExpelRemedy,
-    ResignRemedy,
-    choose_remedy,
+    ExpelNodes,
+    ResignAsCoordinator,
+    choose_partition_remedy,
     maximum_clique,
     symmetric_adjacency,
 )
@@ -68,17 +68,17 @@ def test_coordinator_resigns_or_expels_nodes_only_if_it_does_not_hear_all_nodes(
     nodes, leader, rows = matrix
     nodes = reached_by_heartbeats(nodes, leader, rows)
     hears_all = {node for node in nodes if all(hear_each_other(frozenset({node, other}), rows) for other in nodes)}
-    match choose_remedy(leader, nodes, rows, {}):
+    match choose_partition_remedy(leader, nodes, rows, {}):
         case None:
             assert leader in hears_all
-        case ResignRemedy(to=to):
+        case ResignAsCoordinator(to=to):
             assert leader not in hears_all
             if hears_all:
                 assert to == min(hears_all)
             else:
                 assert leader not in best_by_trying_all(nodes, rows, leader)
                 assert to == min(best_by_trying_all(nodes, rows, leader))
-        case ExpelRemedy(nodes=out):
+        case ExpelNodes(nodes=out):
             assert not hears_all
             assert nodes - set(out) == best_by_trying_all(nodes, rows, leader)
             assert leader not in out
@@ -88,14 +88,14 @@ def test_coordinator_resigns_or_expels_nodes_only_if_it_does_not_hear_all_nodes(
 def test_cut_is_solved_by_at_most_one_resignation_and_one_expulsion(matrix: tuple[frozenset[int], int, Rows]) -> None:
     nodes, leader, rows = matrix
     for _ in range(2):  # at most one resignation, then at most one expulsion
-        match choose_remedy(leader, nodes, rows, {}):
+        match choose_partition_remedy(leader, nodes, rows, {}):
             case None:
                 return
-            case ResignRemedy(to=to):
+            case ResignAsCoordinator(to=to):
                 leader = to
-            case ExpelRemedy(nodes=out):
+            case ExpelNodes(nodes=out):
                 nodes -= set(out)
-    assert choose_remedy(leader, nodes, rows, {}) is None
+    assert choose_partition_remedy(leader, nodes, rows, {}) is None
 
 
 @given(matrices(), st.randoms(use_true_random=False))
@@ -105,20 +105,22 @@ def test_remedy_for_a_cut_does_not_depend_on_the_order_of_reports(
     nodes, leader, rows = matrix
     shuffled = list(rows.items())
     chance.shuffle(shuffled)  # type: ignore[attr-defined]
-    assert choose_remedy(leader, nodes, dict(shuffled), {}) == choose_remedy(leader, nodes, rows, {})
+    assert choose_partition_remedy(leader, nodes, dict(shuffled), {}) == choose_partition_remedy(
+        leader, nodes, rows, {}
+    )
 
 
 def test_coordinator_resigns_to_the_only_node_that_hears_both_others() -> None:
     rows = {1: frozenset({3}), 2: frozenset({3}), 3: frozenset({1, 2})}
-    assert choose_remedy(1, frozenset({1, 2, 3}), rows, {}) == ResignRemedy(3)
-    assert choose_remedy(3, frozenset({1, 2, 3}), rows, {}) is None
+    assert choose_partition_remedy(1, frozenset({1, 2, 3}), rows, {}) == ResignAsCoordinator(3)
+    assert choose_partition_remedy(3, frozenset({1, 2, 3}), rows, {}) is None
 
 
 def test_remedy_is_found_for_64_nodes_that_are_cut_in_pairs() -> None:
     nodes = frozenset(range(1, 65))
     partner = {node: node + 1 if node % 2 else node - 1 for node in nodes}
     rows = {node: nodes - {node, partner[node]} for node in nodes}
-    assert choose_remedy(2, nodes, rows, {}) == ExpelRemedy((1, *range(4, 65, 2)))
+    assert choose_partition_remedy(2, nodes, rows, {}) == ExpelNodes((1, *range(4, 65, 2)))
 
 
 def row(*nodes: int) -> frozenset[int]:
@@ -128,29 +130,35 @@ def row(*nodes: int) -> frozenset[int]:
 @pytest.mark.parametrize("written", [{}, {2: row(), 3: row()}, {2: row(3)}, {2: row(1), 3: row(1)}])
 def test_coordinator_that_hears_nobody_stays_unless_the_others_hear_each_other(written: Rows) -> None:
     """Heartbeats are blocked everywhere, or no node has reported yet. A resignation or an expulsion would do harm."""
-    assert choose_remedy(1, row(1, 2, 3), {1: row()}, written) is None
+    assert choose_partition_remedy(1, row(1, 2, 3), {1: row()}, written) is None
 
 
 def test_coordinator_that_hears_nobody_resigns_to_a_node_that_hears_the_others() -> None:
-    assert choose_remedy(1, row(1, 2, 3), {1: row()}, {2: row(3), 3: row(2)}) == ResignRemedy(2)
-    assert choose_remedy(1, row(1, 2, 3, 4), {1: row()}, {2: row(3), 3: row(2, 4), 4: row(3)}) == ResignRemedy(3)
+    assert choose_partition_remedy(1, row(1, 2, 3), {1: row()}, {2: row(3), 3: row(2)}) == ResignAsCoordinator(2)
+    assert choose_partition_remedy(
+        1, row(1, 2, 3, 4), {1: row()}, {2: row(3), 3: row(2, 4), 4: row(3)}
+    ) == ResignAsCoordinator(3)
 
 
 def test_coordinator_that_hears_one_of_four_nodes_expels_nobody() -> None:
-    assert choose_remedy(1, row(1, 2, 3, 4, 5), {1: row(2), 2: row(1)}, {3: row(), 4: row(), 5: row()}) is None
+    assert (
+        choose_partition_remedy(1, row(1, 2, 3, 4, 5), {1: row(2), 2: row(1)}, {3: row(), 4: row(), 5: row()}) is None
+    )
 
 
 def test_node_with_a_closed_heartbeat_port_is_not_expelled() -> None:
     """Administrators open blocked ports one after the other. No node may lose its groups because of that."""
-    assert choose_remedy(1, row(1, 2, 3), {1: row(3), 3: row(1)}, {2: row()}) is None
-    assert choose_remedy(1, row(1, 2, 3), {1: row(3), 2: row(), 3: row(1)}, {}) is None, "it is heard, and hears nobody"
+    assert choose_partition_remedy(1, row(1, 2, 3), {1: row(3), 3: row(1)}, {2: row()}) is None
+    assert choose_partition_remedy(1, row(1, 2, 3), {1: row(3), 2: row(), 3: row(1)}, {}) is None, (
+        "it is heard, and hears nobody"
+    )
 
 
 def test_nodes_behind_a_firewall_between_two_rooms_are_not_expelled() -> None:
     """They hear each other and none of the others, but all reach the store. In a partition they could not."""
     rows = {1: row(2, 3), 2: row(1, 3), 3: row(1, 2)}
-    assert choose_remedy(1, row(1, 2, 3, 4, 5), rows, {4: row(5), 5: row(4)}) is None
+    assert choose_partition_remedy(1, row(1, 2, 3, 4, 5), rows, {4: row(5), 5: row(4)}) is None
 
 
 def test_two_nodes_that_do_not_hear_each_other_but_reach_the_store_both_stay() -> None:
-    assert choose_remedy(1, row(1, 2), {1: row()}, {2: row(1)}) is None
+    assert choose_partition_remedy(1, row(1, 2), {1: row()}, {2: row(1)}) is None

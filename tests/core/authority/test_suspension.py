@@ -19,7 +19,7 @@ from quorate.core.authority.lease import (
 )
 from quorate.core.authority.messages import Heard, Order, Peer, Renewal
 from quorate.core.authority.step_context import StepContext
-from quorate.core.authority.suspension import FREEZE_TIMEOUT_S, IDLE_SUSPENSION_TIMEOUT_S, SuspendLimitsByGroup
+from quorate.core.authority.suspension import FREEZE_TIMEOUT_S, IDLE_NODE_LEASE_GRACE_S, SuspendLimitsByGroup
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S, SuspicionDelay
 from quorate.core.authority.timings import DEFAULT_TIMINGS
 
@@ -104,8 +104,8 @@ def test_node_without_groups_keeps_its_incarnation_for_a_minute() -> None:
     lease = granted({})
     lease.tick(END)
     lease.confirm_frozen(frozenset(), END)
-    assert (lease.tick(END + IDLE_SUSPENSION_TIMEOUT_S - 1), lease.phase) == ((), LeasePhase.SUSPENDED)
-    assert lease.tick(END + IDLE_SUSPENSION_TIMEOUT_S) == (
+    assert (lease.tick(END + IDLE_NODE_LEASE_GRACE_S - 1), lease.phase) == ((), LeasePhase.SUSPENDED)
+    assert lease.tick(END + IDLE_NODE_LEASE_GRACE_S) == (
         StopAllResources("1.a", "no group may stay suspended any longer"),
     )
 

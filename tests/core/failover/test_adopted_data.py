@@ -7,7 +7,7 @@ import pytest
 from core.failover.test_replicated_groups import ReplicatedCluster, any_one_of
 from quorate.control.execution.change import ChangeResult
 from quorate.control.groups.adoption import adopt_data, until_data_adopted
-from quorate.core.replication.adoption import AdoptData
+from quorate.core.replication.adoption import MakeDataAuthoritative
 from quorate.core.replication.replica import FollowPrimary, RebuildReplica
 from quorate.model import keys
 from quorate.model.base import replace
@@ -42,9 +42,9 @@ class AdoptingCluster(ReplicatedCluster):
     def _obey_order(self, node: int, order: ReplicaCommand) -> None:
         self.waiting.pop(node, None)
         match order.step:
-            case AdoptData() if self.problem:
+            case MakeDataAuthoritative() if self.problem:
                 self.replicas[node] = replace(self.replicas[node], problem=self.problem)
-            case AdoptData(adoption=adoption):
+            case MakeDataAuthoritative(adoption=adoption):
                 self.replicas[node] = replace(
                     self.replicas[node], adoption=adoption, used_generation=7, position=(1, 10), problem=""
                 )

@@ -20,14 +20,14 @@ from quorate.core.authority.step_context import CommitRequest, ResponseOutcome
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_to_make_nodes_eligible
 from quorate.core.explain.replicas import describe_replicas
-from quorate.core.failover.replica_reports import REPORT_TIMEOUT_S
+from quorate.core.failover.replica_reports import POSITION_REPORT_TIMEOUT_S
 from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.forecast.simulate import predict
 from quorate.core.group_run.probation import is_on_probation
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
-from quorate.core.replication.adoption import AdoptData
+from quorate.core.replication.adoption import MakeDataAuthoritative
 from quorate.core.replication.durability import ActiveSyncSetting, ApplySyncSetting
 from quorate.core.replication.replica import (
     CloseReplica,
@@ -35,8 +35,8 @@ from quorate.core.replication.replica import (
     FollowPrimary,
     OpenReplica,
     RebuildReplica,
+    RejectOldPrimary,
     ReplicaState,
-    SealReplica,
 )
 from quorate.core.view.reasons import format_reason
 from quorate.model import keys
@@ -135,7 +135,7 @@ class ReplicatedCluster(SmallCluster):
                 return
             case CreateInitialData():
                 state = replace(state, data=f"data of {node}", complete=True)
-            case SealReplica(number=number) | AdoptData(number=number):
+            case RejectOldPrimary(number=number) | MakeDataAuthoritative(number=number):
                 state = replace(state, number=number)
             case FollowPrimary(primary=primary, number=number) | RebuildReplica(primary=primary, number=number):
                 source = self.replicas[primary]
@@ -407,7 +407,7 @@ def test_newest_replica_is_awaited_if_its_node_is_up() -> None:
     cluster.down(3)
     cluster.up(1)
     cluster.run()
-    cluster.now += REPORT_TIMEOUT_S + 1
+    cluster.now += POSITION_REPORT_TIMEOUT_S + 1
     cluster.run()
     assert cluster.view.assignments["g"].record.owner == 1
 
@@ -526,7 +526,7 @@ def test_move_goes_back_although_the_failed_primary_has_begun_a_new_generation()
     class FailsAfterPromotion(ReplicatedCluster):
         @override
         def _obey_order(self, node: int, order: ReplicaCommand) -> None:
-            if self.owner != 3 or isinstance(order.step, SealReplica):  # nobody can follow it
+            if self.owner != 3 or isinstance(order.step, RejectOldPrimary):  # nobody can follow it
                 super()._obey_order(node, order)
             if node == self.owner == 3 and self.view.assignments["g"].record.cause == "returned":
                 self.replicas[3] = replace(self.replicas[3], position=(2, 1))

@@ -14,7 +14,7 @@ from quorate.core.fencing.required_proof import (
     meets_proof_level,
     required_proof_level,
 )
-from quorate.core.fencing.targets import FenceTarget, fence_targets, fencing_transaction, is_still_target
+from quorate.core.fencing.targets import FenceTarget, fence_targets, fencing_transaction, still_needs_fencing
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
@@ -117,6 +117,6 @@ def test_lost_node_is_fenced_if_a_group_waits_for_it_unless_it_asks_to_return() 
     (_, writes) = fencing_transaction(cluster.view, late, "pdu", "now")
     assert b'"proof":"fenced"' in writes[0].value
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
-    assert not is_still_target(cluster.view, late)
+    assert not still_needs_fencing(cluster.view, late)
     cluster = lost("confirmed")
-    assert not is_still_target(cluster.view, late)
+    assert not still_needs_fencing(cluster.view, late)

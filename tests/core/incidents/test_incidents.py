@@ -14,7 +14,7 @@ from quorate.core.incidents.recorder import MAX_INCIDENT_DURATION_S, RELATED_FAI
 from quorate.core.incidents.timeline import FINAL_OUTCOME_DELAY_S
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.lease_expiry import LeaseExpiryStatus, SuspensionReport
+from quorate.model.cluster.lease_expiry import LeaseExpiryStatus, LeaseGapReport
 from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.monitoring.incident import Incident, incident_sort_key
@@ -134,7 +134,7 @@ def test_outage_is_recorded_once_although_nodes_see_the_reports_in_another_order
     cluster = seen.cluster
     other.update(cluster.view, None, 0.0, WALL_S)
     for node in (3, 2, 1):
-        resumption = SuspensionReport(at_s=WALL_S, ago_ms=500, suspended_ms=4000, since_heard_ms=5400, silent_ms=5300)
+        resumption = LeaseGapReport(at_s=WALL_S, ago_ms=500, suspended_ms=4000, since_heard_ms=5400, silent_ms=5300)
         cluster.put(keys.node_status_key(node, "lapses"), LeaseExpiryStatus(resumption=resumption))
         seen.see(20.0, [keys.node_status_key(node, "lapses")])
     other.update(cluster.view, None, 20.0, WALL_S + 20.0)
@@ -155,7 +155,7 @@ def test_outage_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_nodes
     seen.decided("g", 80.1)
     seen.said("g", 80.2)
     for node in (1, 2, 3):
-        back = SuspensionReport(at_s=WALL_S, ago_ms=500, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
+        back = LeaseGapReport(at_s=WALL_S, ago_ms=500, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
         cluster.put(
             keys.node_status_key(node, "lapses"),
             LeaseExpiryStatus(resumption=replace(back, killed=("g",) * (node == 2))),
@@ -172,7 +172,7 @@ def test_suspicions_that_reach_the_store_late_belong_to_the_last_nodes_suspensio
     seen = Watched()
     for node in (1, 3):
         seen.suspected(node, 18.0, silent_ms=300)
-    back = SuspensionReport(at_s=WALL_S, ago_ms=500, suspended_ms=6600, frozen=("g",))
+    back = LeaseGapReport(at_s=WALL_S, ago_ms=500, suspended_ms=6600, frozen=("g",))
     seen.cluster.put(keys.node_status_key(2, "lapses"), LeaseExpiryStatus(resumption=back))
     seen.see(18.5, [keys.node_status_key(2, "lapses")])
     for node in (1, 3):

@@ -13,7 +13,7 @@ from quorate.core.authority.messages import Heard, Order, Peer, Report
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes
 from quorate.core.membership.eviction_steps import (
-    EvictionCommit,
+    EvictionTransaction,
     EvictionWait,
     is_ready_for_eviction,
     next_eviction_step,
@@ -42,11 +42,11 @@ def voting(cluster: Cluster, node: int, votes: int = 1, *, pending: bool = False
     cluster.put(f"{keys.SPEC_NODE}{node}", spec)
 
 
-def step(cluster: Cluster, member: int | None = None, node: int = 3) -> EvictionWait | EvictionCommit:
+def step(cluster: Cluster, member: int | None = None, node: int = 3) -> EvictionWait | EvictionTransaction:
     return next_eviction_step(cluster.view, node, member, ["fact/3/node"], AT, 1000.0)
 
 
-def apply(cluster: Cluster, made: EvictionCommit) -> None:
+def apply(cluster: Cluster, made: EvictionTransaction) -> None:
     """Execute all writes at one revision, as the store does."""
     cluster.revision += 1
     changes = [
@@ -80,7 +80,7 @@ def test_eviction_removes_the_etcd_member_then_the_vote_then_the_records() -> No
     assert isinstance(step(cluster), EvictionWait)
     voting(cluster, 3, 0)
     last = step(cluster)
-    assert isinstance(last, EvictionCommit)
+    assert isinstance(last, EvictionTransaction)
     assert last.removes
     apply(cluster, last)
     assert 3 not in cluster.view.nodes
@@ -99,7 +99,7 @@ def test_every_eviction_starts_a_replacement_of_the_shared_keys() -> None:
         voting(cluster, node, 0)
         asked(cluster, node)
         last = step(cluster, node=node)
-        assert isinstance(last, EvictionCommit)
+        assert isinstance(last, EvictionTransaction)
         apply(cluster, last)
         assert cluster.view.key_change is not None
         assert cluster.view.key_change.record == KeyRotation(number=number)
@@ -111,7 +111,7 @@ def test_last_step_of_an_eviction_is_guarded_by_the_records_it_depends_on() -> N
     voting(cluster, 3, 0)
     asked(cluster)
     last = step(cluster)
-    assert isinstance(last, EvictionCommit)
+    assert isinstance(last, EvictionTransaction)
     guarded = {guard.key for guard in last.guards}
     assert guarded >= {keys.COORDINATOR, f"{keys.SPEC_NODE}3", f"{keys.INTENT_NODE}3", keys.member_key(3)}
 
@@ -127,7 +127,7 @@ def test_every_step_of_an_eviction_fits_into_a_transaction_in_a_large_cluster(gr
             keys.SPEC_GROUP + name, GroupSpec(id=name, name=name, preferred_owners=(3, 1), description=description)
         )
     statuses = [keys.group_status_key(3, group) for group in cluster.view.groups]
-    while isinstance(made := next_eviction_step(cluster.view, 3, None, statuses, AT, 1000.0), EvictionCommit):
+    while isinstance(made := next_eviction_step(cluster.view, 3, None, statuses, AT, 1000.0), EvictionTransaction):
         assert max(len(made.writes), len(made.guards)) <= MAX_TXN_OPS
         assert sum(len(write.value) for write in made.writes if isinstance(write, Put)) < MAX_REQUEST_BYTES
         apply(cluster, made)
@@ -142,7 +142,7 @@ def test_node_that_never_started_can_be_evicted() -> None:
     voting(cluster, 3, 0)
     asked(cluster)
     last = step(cluster)
-    assert isinstance(last, EvictionCommit)
+    assert isinstance(last, EvictionTransaction)
     assert last.removes
 
 
@@ -156,7 +156,7 @@ def test_eviction_removes_the_node_from_owner_lists_but_never_the_last_entry() -
     voting(cluster, 3, 0)
     asked(cluster)
     last = step(cluster)
-    assert isinstance(last, EvictionCommit)
+    assert isinstance(last, EvictionTransaction)
     written = {write.key: write.value for write in last.writes if isinstance(write, Put)}
     assert decode(written[f"{keys.SPEC_GROUP}g"], GroupSpec).preferred_owners == (1,)
     assert decode(written[f"{keys.SPEC_RESOURCE}both"], ResourceSpec).possible_owners == (1,)

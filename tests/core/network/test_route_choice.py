@@ -11,7 +11,7 @@ from quorate.core.network.paths import (
     PeerPaths,
     rank_networks,
 )
-from quorate.core.network.routes import HOLD_DOWN_S, RouteSelector
+from quorate.core.network.routes import ROUTE_HOLD_DOWN_S, RouteSelector
 
 BOTH = ("a", "b")
 
@@ -34,7 +34,7 @@ def test_preferred_network_is_used_again_after_it_carried_large_packets_for_a_ti
     choice.metrics = {"a": 90, "b": 100}
     choice.record_route(2, "b")
     assert choice.candidates(2, BOTH, BOTH, BOTH, 10.0) == ()
-    assert choice.candidates(2, BOTH, BOTH, BOTH, 10.0 + HOLD_DOWN_S)[0] == "a"
+    assert choice.candidates(2, BOTH, BOTH, BOTH, 10.0 + ROUTE_HOLD_DOWN_S)[0] == "a"
 
 
 def test_both_nodes_of_a_pair_settle_on_the_same_one_of_equal_networks() -> None:
@@ -42,7 +42,7 @@ def test_both_nodes_of_a_pair_settle_on_the_same_one_of_equal_networks() -> None
     settled = set()
     for heard in (("a", "b", "c"), ("c", "b", "a")):
         choice = RouteSelector()
-        for now, working in ((0.0, heard[:1]), (0.1, heard), (0.2 + HOLD_DOWN_S, heard)):
+        for now, working in ((0.0, heard[:1]), (0.1, heard), (0.2 + ROUTE_HOLD_DOWN_S, heard)):
             for network in choice.candidates(2, heard, working, working, now)[:1]:
                 choice.record_route(2, network)
         settled.add(choice.chosen[2])

@@ -9,11 +9,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quorate.core.network.sessions import (
-    DUPLICATE_NODE_EXPIRY_S,
-    Envelope,
+    DUPLICATE_REPORT_TTL_S,
     HeartbeatVerdict,
     PeerSessions,
     SenderIdentity,
+    SessionHeader,
 )
 
 S = 0.6
@@ -34,16 +34,23 @@ class Machine:
     def __post_init__(self) -> None:
         self.sessions = PeerSessions(self.session)
 
-    def beats(self, receiver: Machine, now: float, network: str = "a") -> Envelope:
+    def beats(self, receiver: Machine, now: float, network: str = "a") -> SessionHeader:
         """Return the envelope of a heartbeat that is sent at this true time."""
         return self.sessions.envelope_for(receiver.node, network, now + self.clock)
 
-    def hears(self, sender: Machine, envelope: Envelope, sent: float, now: float, network: str = "a") -> bool:
+    def hears(self, sender: Machine, envelope: SessionHeader, sent: float, now: float, network: str = "a") -> bool:
         """Receive a heartbeat of `sender` and respond. Return True if it proves that the sender is alive."""
         return self.judges(sender, envelope, sent, now, network).proves_peer_alive
 
     def judges(
-        self, sender: Machine, envelope: Envelope, sent: float, now: float, network: str = "a", *, answers: bool = True
+        self,
+        sender: Machine,
+        envelope: SessionHeader,
+        sent: float,
+        now: float,
+        network: str = "a",
+        *,
+        answers: bool = True,
     ) -> HeartbeatVerdict:
         """Receive a heartbeat of `sender`. If `answers` is False, the response goes to another machine."""
         receipt = self.sessions.check_heartbeat(
@@ -174,7 +181,7 @@ def test_original_machine_is_heard_all_the_time_although_a_copy_of_it_runs() -> 
     assert other.sessions.current(1) == 11, "the database knows this one"
     assert other.sessions.duplicate_nodes(now + other.clock) == (1,)
     assert talk(original, other, now + BEAT) == (True, True)
-    now += DUPLICATE_NODE_EXPIRY_S + 1.0
+    now += DUPLICATE_REPORT_TTL_S + 1.0
     talk(original, other, now)
     assert other.sessions.duplicate_nodes(now + other.clock) == ()
 

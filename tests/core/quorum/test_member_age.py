@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.quorum.member_rollback import (
     RESPONSE_TIMEOUT_S,
-    DelayStart,
+    DelayMemberStart,
     LogAheadOfCluster,
     LogRollback,
     decide_member_start,
@@ -55,7 +55,7 @@ def test_reports_about_a_previous_etcd_member_do_not_count() -> None:
 
 
 def test_etcd_member_waits_a_limited_time_for_the_reports_of_all_voters() -> None:
-    assert decide_member_start(OWN, [answer(2, saw=100)], {}, OTHERS, RESPONSE_TIMEOUT_S - 0.1) == DelayStart()
+    assert decide_member_start(OWN, [answer(2, saw=100)], {}, OTHERS, RESPONSE_TIMEOUT_S - 0.1) == DelayMemberStart()
     assert decide_member_start(OWN, [answer(2, saw=100)], {}, OTHERS, RESPONSE_TIMEOUT_S) == "start"
     assert decide_member_start(OWN, [], {}, OTHERS, RESPONSE_TIMEOUT_S) == "start", "alone it cannot win an election"
 
@@ -65,20 +65,20 @@ def test_etcd_member_starts_after_the_report_of_one_node_that_is_up() -> None:
 
 
 def test_report_of_a_node_that_is_silent_now_does_not_count() -> None:
-    assert decide_member_start(OWN, [answer(2, saw=900, silent=True), answer(3)], {}, OTHERS, 0.0) == DelayStart()
+    assert decide_member_start(OWN, [answer(2, saw=900, silent=True), answer(3)], {}, OTHERS, 0.0) == DelayMemberStart()
 
 
 def test_etcd_member_does_not_start_before_a_voter_with_an_older_disk_stops() -> None:
     seen = {2: RaftLogPosition("b2", 50)}
-    assert decide_member_start(OWN, [answer(2, log=40), answer(3)], seen, OTHERS, RESPONSE_TIMEOUT_S) == DelayStart(
-        older=(2,)
-    )
+    assert decide_member_start(
+        OWN, [answer(2, log=40), answer(3)], seen, OTHERS, RESPONSE_TIMEOUT_S
+    ) == DelayMemberStart(older=(2,))
     assert decide_member_start(OWN, [answer(2, log=50), answer(3)], seen, OTHERS, 0.0) == "start"
 
 
 def test_a_copy_of_a_machine_does_not_start_its_member() -> None:
     answers = [answer(2, saw=100, up=True, refuses=True), answer(3, up=True)]
-    assert decide_member_start(OWN, answers, {}, OTHERS, 60.0) == DelayStart(refused_by=(2,))
+    assert decide_member_start(OWN, answers, {}, OTHERS, 60.0) == DelayMemberStart(refused_by=(2,))
 
 
 def running(node: int, *, saw: int = 0, log: int = 100, led: bool = True) -> Heard:
@@ -104,11 +104,11 @@ def test_a_running_member_with_an_older_disk_goes_on_if_the_majority_needs_it() 
 def test_a_member_does_not_join_a_majority_that_lacks_its_changes() -> None:
     seen = {2: RaftLogPosition("b2", 50)}
     heard = [running(2, log=40), running(3)]
-    assert decide_member_start(OWN, heard, seen, OTHERS, RESPONSE_TIMEOUT_S - 0.1) == DelayStart(older=(2,))
+    assert decide_member_start(OWN, heard, seen, OTHERS, RESPONSE_TIMEOUT_S - 0.1) == DelayMemberStart(older=(2,))
     assert decide_member_start(OWN, heard, seen, OTHERS, RESPONSE_TIMEOUT_S) == LogAheadOfCluster(of=(2,))
 
 
 def test_member_waits_until_a_member_with_an_older_disk_has_left_the_majority() -> None:
     seen = {2: RaftLogPosition("b2", 50)}
     heard = [running(2, log=40), running(3), running(4), running(5)]
-    assert decide_member_start(OWN, heard, seen, (2, 3, 4, 5), RESPONSE_TIMEOUT_S) == DelayStart(older=(2,))
+    assert decide_member_start(OWN, heard, seen, (2, 3, 4, 5), RESPONSE_TIMEOUT_S) == DelayMemberStart(older=(2,))

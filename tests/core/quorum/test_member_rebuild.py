@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.network.discovery import is_other_machine
+from quorate.core.network.discovery import is_machine_replaced
 from quorate.core.quorum.member_rebuild import DUPLICATE_NODE_DETECTION_S, rebuild_obstacle
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeSpec
@@ -59,7 +59,7 @@ def test_a_machine_without_any_of_the_previous_interfaces_is_another_machine() -
     def cards(*hardware: str) -> list[AdapterStatus]:
         return [AdapterStatus(name=f"eth{number}", hardware_address=one) for number, one in enumerate(hardware)]
 
-    assert is_other_machine(cards("a", "b"), cards("c"))
-    assert not is_other_machine(cards("a", "b"), cards("c", "b")), "one card was replaced"
-    assert not is_other_machine(cards("a"), cards()), "its links are down"
-    assert not is_other_machine(cards("", ""), cards("c"))
+    assert is_machine_replaced(cards("a", "b"), cards("c"))
+    assert not is_machine_replaced(cards("a", "b"), cards("c", "b")), "one card was replaced"
+    assert not is_machine_replaced(cards("a"), cards()), "its links are down"
+    assert not is_machine_replaced(cards("", ""), cards("c"))

@@ -17,19 +17,24 @@ from quorate.adapters.etcd.data_file import data_file_path
 from quorate.control.queries.stale_data import force_quorum_remedy, store_outage_remedy
 from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.quorum import votes
-from quorate.core.quorum.light_witness import ArbitrationDelays, ReplaceWitnessRecord, WitnessInputs, light_witness_step
+from quorate.core.quorum.light_witness import (
+    ArbitrationDelays,
+    ReplaceWitnessRecord,
+    TieBreakInputs,
+    light_witness_step,
+)
 from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID, QuorumSpec, QuorumStorageStatus
-from quorate.model.quorum.light_witness import HOLDER_EITHER_NODE, next_witness_record
+from quorate.model.quorum.light_witness import WITNESS_ALLOWS_EITHER_NODE, next_witness_record
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.daemon.peers import PeerEndpoints
 from quorate.node.etcd.voters import _nodes_losing_vote
-from quorate.node.setup.force_quorum_plan import plan_forcing
+from quorate.node.setup.force_quorum_plan import build_force_quorum_plan
 
 WITNESS = QUORUM_RESOURCE_VOTER_ID
 CLUSTERS = {
@@ -121,9 +126,13 @@ def voters_after_stop(state: State, node: int) -> frozenset[int]:
 
 def wins_light_witness(state: State, node: int) -> bool:
     record = next_witness_record(
-        None, 0, cluster="c", holder=HOLDER_EITHER_NODE if len(state.voters) == 2 else min(state.voters), claim=""
+        None,
+        0,
+        cluster="c",
+        holder=WITNESS_ALLOWS_EITHER_NODE if len(state.voters) == 2 else min(state.voters),
+        claim="",
     )
-    inputs = WitnessInputs(
+    inputs = TieBreakInputs(
         node,
         record,
         0,
@@ -189,7 +198,7 @@ def check_is_accepted(root: Path, state: State, node: int, without: tuple[str, .
     paths.saved_cluster.write_bytes(
         encode(SavedCluster(cluster_id="c", cluster=cluster, nodes=state.specs(known), quorum=state.quorum))
     )
-    assert (plan_forcing(paths, without).seed is None) == (node in known)
+    assert (build_force_quorum_plan(paths, without).seed is None) == (node in known)
 
 
 @pytest.mark.parametrize("cluster", CLUSTERS)

@@ -16,17 +16,17 @@ from fakes.quorum_storage_memory import MemoryControl, MemoryStorage
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.timings import DEFAULT_TIMINGS, FAST_TIMINGS
 from quorate.core.quorum.storage_claims import (
-    ARBITRATION_TIMEOUT_S,
+    CLAIM_WITHOUT_LEASE_TIMEOUT_S,
     ClaimStatus,
+    ClaimStorage,
     QuorumStorageController,
     ReadClaim,
-    ReleaseControl,
+    ReleaseStorage,
     RenewClaim,
     StartMember,
     StopMember,
-    TakeControl,
-    control_grace_period_s,
-    desired_control_mode,
+    claim_grace_period_s,
+    desired_claim_mode,
     has_active_peer,
 )
 from quorate.ports.quorum_storage import ClaimRefused, RaftPosition, StorageClaim, StorageLost
@@ -85,7 +85,7 @@ class Node:
                     return
                 case ReadClaim():
                     self.look(at)
-                case TakeControl(still=still):
+                case ClaimStorage(still=still):
                     self.claim(at, self.claims.get(still))
                 case RenewClaim():
                     self.renew(at)
@@ -95,7 +95,7 @@ class Node:
                 case StopMember():
                     self.writes = False
                     self.keeping.ended(at, after_s=100.0)
-                case ReleaseControl():
+                case ReleaseStorage():
                     assert not self.writes
                     if self.control is not None:
                         now(self.control.give_up())
@@ -180,7 +180,7 @@ def holding(*, falls: bool = True, at: float = 0.0) -> QuorumStorageController:
     keeping.mode = "hold"
     assert keeping.step(at, 0.0) == ReadClaim()
     keeping.on_claim_read(ClaimStatus(None, free=True, locked=False), at)
-    assert keeping.step(at, 0.0) == TakeControl(None)
+    assert keeping.step(at, 0.0) == ClaimStorage(None)
     keeping.on_claimed(at, at)
     assert keeping.step(at, 0.0) == StartMember()
     keeping.on_member_started()
@@ -206,16 +206,16 @@ def test_renewal_of_a_storage_claim_counts_from_when_it_was_sent() -> None:
 @pytest.mark.conformance("QU-14")
 def test_storage_claim_without_a_lease_is_given_up_after_the_arbitration_time() -> None:
     keeping = holding()
-    keeping.on_renewed(ARBITRATION_TIMEOUT_S)
-    assert keeping.step(ARBITRATION_TIMEOUT_S - 0.001, 0.0) is None
-    ended = keeping.step(ARBITRATION_TIMEOUT_S, 0.0)
+    keeping.on_renewed(CLAIM_WITHOUT_LEASE_TIMEOUT_S)
+    assert keeping.step(CLAIM_WITHOUT_LEASE_TIMEOUT_S - 0.001, 0.0) is None
+    ended = keeping.step(CLAIM_WITHOUT_LEASE_TIMEOUT_S, 0.0)
     assert isinstance(ended, StopMember)
-    keeping.ended(ARBITRATION_TIMEOUT_S, after_s=20.0)
-    assert isinstance(keeping.step(ARBITRATION_TIMEOUT_S, 0.0), ReleaseControl)
-    keeping.on_control_released(ARBITRATION_TIMEOUT_S)
-    assert keeping.step(ARBITRATION_TIMEOUT_S, 0.0) == ReadClaim()
-    keeping.on_claim_read(ClaimStatus(None, free=True, locked=False), ARBITRATION_TIMEOUT_S)
-    assert keeping.step(ARBITRATION_TIMEOUT_S + 0.01, 0.0) is None  # another node gets its chance first
+    keeping.ended(CLAIM_WITHOUT_LEASE_TIMEOUT_S, after_s=20.0)
+    assert isinstance(keeping.step(CLAIM_WITHOUT_LEASE_TIMEOUT_S, 0.0), ReleaseStorage)
+    keeping.on_control_released(CLAIM_WITHOUT_LEASE_TIMEOUT_S)
+    assert keeping.step(CLAIM_WITHOUT_LEASE_TIMEOUT_S, 0.0) == ReadClaim()
+    keeping.on_claim_read(ClaimStatus(None, free=True, locked=False), CLAIM_WITHOUT_LEASE_TIMEOUT_S)
+    assert keeping.step(CLAIM_WITHOUT_LEASE_TIMEOUT_S + 0.01, 0.0) is None  # another node gets its chance first
 
 
 def test_node_keeps_the_quorum_storage_for_a_limited_time_after_its_lease_ends() -> None:
@@ -223,7 +223,7 @@ def test_node_keeps_the_quorum_storage_for_a_limited_time_after_its_lease_ends()
     keeping = holding()
     keeping.on_renewed(1.0)
     keeping.step(1.0, 2.0)
-    end = 1.0 + control_grace_period_s(FAST_TIMINGS)
+    end = 1.0 + claim_grace_period_s(FAST_TIMINGS)
     keeping.on_renewed(end - FAST_TIMINGS.heartbeat_s)
     assert keeping.step(end - 0.001, 0.0) in {None, RenewClaim()}
     assert isinstance(keeping.step(end, 0.0), StopMember)
@@ -243,7 +243,7 @@ def test_storage_is_taken_over_only_if_its_claim_is_unchanged_longer_than_a_leas
         assert keeping.step(at, 0.0) is None
         at += DEFAULT_TIMINGS.heartbeat_s / 4
     keeping.on_claim_read(ClaimStatus(("a", 4), free=False, locked=False), at)
-    assert keeping.step(at, 0.0) == TakeControl(("a", 4))
+    assert keeping.step(at, 0.0) == ClaimStorage(("a", 4))
 
 
 def test_wait_for_an_unchanged_claim_starts_again_if_the_storage_could_not_be_read() -> None:
@@ -270,7 +270,7 @@ def test_starting_node_claims_the_quorum_storage_only_if_it_hears_no_active_node
             "here": True, "leaving": False, "lease_held": False, "may_run": True, "alone_for_s": 0.0,
             "timings": FAST_TIMINGS,
         }  # fmt: skip
-        return desired_control_mode(**{**usual, **fields})  # type: ignore[arg-type]
+        return desired_claim_mode(**{**usual, **fields})  # type: ignore[arg-type]
 
     assert mode() == "stay"
     assert mode(alone_for_s=FAST_TIMINGS.suspicion_s) == "hold"
@@ -292,7 +292,7 @@ def test_node_reads_the_quorum_storage_again_after_a_refused_claim() -> None:
     keeping = QuorumStorageController(FAST_TIMINGS, lock_ends_with_holder=True)
     keeping.mode = "hold"
     keeping.on_claim_read(ClaimStatus(None, free=True, locked=False), 0.0)
-    assert keeping.step(0.0, 0.0) == TakeControl(None)
+    assert keeping.step(0.0, 0.0) == ClaimStorage(None)
     keeping.on_claim_refused(0.0)
     assert keeping.step(0.0, 0.0) is None
     assert keeping.step(FAST_TIMINGS.heartbeat_s, 0.0) == ReadClaim()

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from quorate.core.replication.durability import DurabilityPolicy
 from quorate.core.replication.primary_election import (
-    MissingReports,
+    MissingPositionReports,
     missing_reports,
     most_advanced_node,
     reported_positions,
     with_new_primary,
-    without_discarded,
+    without_discarded_replicas,
 )
 from quorate.model.resources.replication import (
     CommitQuorum,
@@ -42,7 +42,7 @@ def test_survivors_with_equal_reports_before_the_end_are_asked_again() -> None:
     }
     durability = record(any_one_of(A, B, C))
     assert missing_reports(durability, reported_positions(statuses, durability, 5)) == (
-        MissingReports(primary=A, nodes=(C,), needed=1),
+        MissingPositionReports(primary=A, nodes=(C,), needed=1),
     )
     statuses[C] = ReplicaStatus(incarnation="c", number=5, data="data", position=at(3, 100), complete=True)
     assert most_advanced_node(reported_positions(statuses, durability, 5), (C,)) == B
@@ -57,13 +57,13 @@ def test_response_must_be_enough_for_every_record() -> None:
     """B was promoted with changes that only it has, and went on with C, which had not caught up. B dies."""
     promoted = with_new_primary(record(any_one_of(A, B, C)), B, {B: at(3, 150), C: at(3, 100)}, DurabilityPolicy())
     assert promoted.durability == (any_one_of(A, B, C), any_one_of(B, C))
-    assert missing_reports(promoted, {C: at(3, 120)}) == (MissingReports(primary=A, nodes=(B,), needed=1),)
+    assert missing_reports(promoted, {C: at(3, 120)}) == (MissingPositionReports(primary=A, nodes=(B,), needed=1),)
     assert not missing_reports(promoted, {A: at(3, 150), C: at(3, 120)})
 
 
 def test_primary_that_went_on_alone_is_needed() -> None:
     alone = record(any_one_of(A, B), any_one_of(A))
-    assert missing_reports(alone, {B: at(3, 100)}) == (MissingReports(primary=A, nodes=(), needed=0),)
+    assert missing_reports(alone, {B: at(3, 100)}) == (MissingPositionReports(primary=A, nodes=(), needed=0),)
     assert not missing_reports(alone, {A: at(3, 90)})
 
 
@@ -87,5 +87,5 @@ def test_replica_that_has_less_than_it_reported_does_not_count() -> None:
 def test_replica_whose_changes_were_given_up_is_not_chosen_for_its_generation() -> None:
     """The group went on with the older data of A, but A has not written yet. B returns with given up changes."""
     positions = {A: at(1, 9), B: at(2, 5), C: at(1, 12)}
-    assert without_discarded(record(any_one_of(A)), positions) == {A: at(1, 9), C: at(1, 12)}
-    assert without_discarded(record(any_one_of(A, B)), positions) == positions
+    assert without_discarded_replicas(record(any_one_of(A)), positions) == {A: at(1, 9), C: at(1, 12)}
+    assert without_discarded_replicas(record(any_one_of(A, B)), positions) == positions

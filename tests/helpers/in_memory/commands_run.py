@@ -12,7 +12,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.groups.group import create_group
 from quorate.control.groups.resource_definition import create_resource
-from quorate.control.queries.properties import bulk_properties, list_properties
+from quorate.control.queries.properties import list_properties, precompute_properties
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.problems import Problem, Refused
@@ -62,4 +62,4 @@ async def make_resource(world: NodeInMemory, name: str, group: str = "web", **fi
 
 def properties_of(world: NodeInMemory, kind: str, name: str) -> PropertyList:
     """Return the properties of objects, in the two steps of the API."""
-    return list_properties(world, kind, name, bulk_properties(world, kind, name))
+    return list_properties(world, kind, name, precompute_properties(world, kind, name))

@@ -23,7 +23,7 @@ from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.alert_receivers import create_receiver
 from quorate.control.cluster.sessions import set_password
 from quorate.control.groups.group import start_group
-from quorate.control.local_time import month_and_end_at
+from quorate.control.local_time import month_and_end_time
 from quorate.model import keys
 from quorate.model.cluster.drills import Drill, DrillDowntime
 from quorate.model.monitoring.alerts import Alert, AlertDeliveryState
@@ -104,7 +104,7 @@ async def add_past(world: NodeInMemory) -> None:
         ended_s=now_s - 872, groups=(DrillDowntime(name="web", downtime_ms=2300),),
     )  # fmt: skip
     running = Drill(id="01B", kind="drain", node=3, author="ann", requested_s=now_s - 9, state="running")
-    month, _ = month_and_end_at(UTC, now_s)
+    month, _ = month_and_end_time(UTC, now_s)
     lost = {"node_failure": DowntimeTotals(number=2, total_s=90, longest_s=60)}
     worked = GroupAvailability(first_s=now_s - 90_000, months={month: lost})  # type: ignore[dict-item]
     await world.put(

@@ -106,7 +106,7 @@ class NodeInMemory:
 
     @property
     def secret_keys(self) -> SecretKeys:
-        return encryption.read_keyring_file(self.signer._file_paths.secret_keys)
+        return encryption.keyring_from_file(self.signer._file_paths.secret_keys)
 
     def caller_with_key(self, key: str) -> Caller:
         users = {known: user.record for known, user in self.view.users.items()}

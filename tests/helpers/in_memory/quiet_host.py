@@ -35,7 +35,7 @@ class QuietHost(ResourceHost):
         self.calls = CallTable()
         self.outages = OutageDetector()
         self.known_secrets = SecretRegistry()
-        self.secret_keys = secret_keys or encryption.read_keyring_text("")
+        self.secret_keys = secret_keys or encryption.keyring_from_text("")
         self.processes = MemoryProcesses(World())
         self.reports: list[StateReport] = []
         self.replicas: list[ReplicaReport] = []

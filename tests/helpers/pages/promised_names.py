@@ -32,7 +32,7 @@ from quorate.model.old_names import current_property_name
 from quorate.node.config.settings import Settings
 from quorate.node.sentinel.hand_over import ShutdownState
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
-from quorate.node.sentinel.processes import ChildState
+from quorate.node.sentinel.processes import SavedChildProcess
 from quorate.resources import BUILT_IN_TYPES, find_manifest
 from quorate.schema.configuration import Configuration
 from quorate.sdk import application, author
@@ -142,7 +142,7 @@ def _encodings() -> Places:
                     yield f"encoding {found.name}.{name}", (*kind.__struct_encode_fields__, *[f"tag={tag}"] * bool(tag))
     # The sentinel encodes dataclasses, its messages with their class names.
     messages = (*get_args(ToSentinel | ToDaemon), Timings, Unsettled)
-    for kind in (*messages, *get_args(Handle), ChildState, HeartbeatSocket, ShutdownState):
+    for kind in (*messages, *get_args(Handle), SavedChildProcess, HeartbeatSocket, ShutdownState):
         yield f"encoding of the sentinel's {kind.__name__}", [one.name for one in dataclasses.fields(kind)]
 
 

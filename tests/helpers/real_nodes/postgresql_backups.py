@@ -16,10 +16,10 @@ from real_nodes.postgresql_replicas import TIMEOUT_S, Replicas, ask, at, change
 
 from quorate.model.resources.database_jobs import (
     DATABASE_JOB_OPERATION,
-    AdoptableData,
     DatabaseJobRequest,
     DatabaseJobStatus,
     RestoreTarget,
+    ReusableDataDirectory,
 )
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.postgresql.resource import Postgresql
@@ -68,7 +68,7 @@ async def failure_of(replica: Postgresql, **target: Any) -> str:
     return str(raised.value)
 
 
-async def restored(replica: Postgresql, must_reach: int | None = None, **target: Any) -> AdoptableData:
+async def restored(replica: Postgresql, must_reach: int | None = None, **target: Any) -> ReusableDataDirectory:
     """Restore beside the data of a replica. That must work."""
     done = await job(replica, "restore", target=RestoreTarget(**target), must_reach=must_reach)
     assert done.found is not None

@@ -21,14 +21,14 @@ from quorate.core.quorum.light_witness import (
     ArbitrationDelays,
     ContinueAlone,
     ReplaceWitnessRecord,
-    WitnessInputs,
+    TieBreakInputs,
     WitnessWait,
     light_witness_step,
 )
 from quorate.model.base import LocalValue, MutableState, replace
 from quorate.model.quorum.light_witness import (
-    HOLDER_CLOSED,
-    HOLDER_EITHER_NODE,
+    WITNESS_ALLOWS_EITHER_NODE,
+    WITNESS_ALLOWS_NO_NODE,
     LightWitnessRecord,
     next_witness_record,
 )
@@ -115,7 +115,7 @@ class TwoAndWitness:
         self.broken = broken
         self.members = {1: Member(1), 2: Member(2)}
         self.cut = False
-        opened = LightWitnessRecord(cluster="c", generation=1, holder=HOLDER_EITHER_NODE, claim="first")
+        opened = LightWitnessRecord(cluster="c", generation=1, holder=WITNESS_ALLOWS_EITHER_NODE, claim="first")
         self.record: LightWitnessRecord | None = opened if self.chance.random() < 0.8 else None
         self.late: list[tuple[LightWitnessRecord | None, LightWitnessRecord]] = []
         self.acknowledged: set[int] = set()
@@ -166,7 +166,9 @@ class TwoAndWitness:
             case "roll back":
                 self._roll_back()
             case "cede":
-                self.ceding = chance.choices([HOLDER_EITHER_NODE, 1, 2, HOLDER_CLOSED], [4, 4, 4, 1])[0]
+                self.ceding = chance.choices([WITNESS_ALLOWS_EITHER_NODE, 1, 2, WITNESS_ALLOWS_NO_NODE], [4, 4, 4, 1])[
+                    0
+                ]
             case "vanish":
                 self._vanish()
             case _:
@@ -370,12 +372,12 @@ class TwoAndWitness:
         self._learn(one, other, own == "both")
         record = self.record
         if self.broken is Broken.THEIRS_AS_OWN and record is not None and record.holder == other.number and not leads:
-            record = replace(record, holder=HOLDER_EITHER_NODE)
+            record = replace(record, holder=WITNESS_ALLOWS_EITHER_NODE)
         believes = self.broken is Broken.FORGET_APPLIED
         vanished = self.broken is Broken.OPEN_ANEW and record is None
         owned = record is not None and record.holder == one.number and self.broken is Broken.PLAY_WITHOUT_SWAP
         step = light_witness_step(
-            WitnessInputs(
+            TieBreakInputs(
                 node=one.number,
                 record=record,
                 seen=0 if self.broken is Broken.OLD_RECORD or vanished else one.seen,
@@ -435,7 +437,7 @@ class TwoAndWitness:
         one.doubt = fate != "done"
         if fate == "done":
             one.won = wanted if alone else None
-            self.counts["both again" if holder == HOLDER_EITHER_NODE else "swapped"] += 1
+            self.counts["both again" if holder == WITNESS_ALLOWS_EITHER_NODE else "swapped"] += 1
         elif self.broken is Broken.UNKNOWN_IS_WON and alone and one.up:
             one.plays, one.leads = True, False
         elif fate == "answer lost" and alone:

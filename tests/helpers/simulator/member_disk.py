@@ -13,7 +13,7 @@ from fakes.store_engine import MemoryEngine
 
 from quorate.core.authority.messages import Report
 from quorate.core.quorum.member_rollback import (
-    DelayStart,
+    DelayMemberStart,
     LogAheadOfCluster,
     LogRollback,
     decide_member_start,
@@ -91,7 +91,7 @@ class MemberDisk:
         elif not self.runs:
             others = [n for n in self._disks if n != self._machine.number]
             decision = decide_member_start(own, report.heard, self._seen, others, waited_s)
-            self.runs = not isinstance(decision, LogRollback | LogAheadOfCluster | DelayStart)
+            self.runs = not isinstance(decision, LogRollback | LogAheadOfCluster | DelayMemberStart)
 
     def _rebuild(self, now: float) -> None:
         """Rebuild the member as soon as all other voters are up."""

@@ -14,14 +14,14 @@ from fakes.quorum_storage_memory import MemoryControl, MemoryStorage
 
 from quorate.core.quorum.storage_claims import (
     ClaimStatus,
+    ClaimStorage,
     QuorumStorageController,
     ReadClaim,
-    ReleaseControl,
+    ReleaseStorage,
     RenewClaim,
     StartMember,
     StopMember,
-    TakeControl,
-    desired_control_mode,
+    desired_claim_mode,
     has_active_peer,
 )
 from quorate.ports.quorum_storage import ClaimRefused, RaftPosition, StorageClaim, StorageLost
@@ -123,7 +123,7 @@ class SimStorageProcess:
                     break
                 case ReadClaim():
                     self._look(keeping, now)
-                case TakeControl(still=still):
+                case ClaimStorage(still=still):
                     self._claim(keeping, now, self._claims.get(still))
                 case RenewClaim():
                     self._renew(keeping, now)
@@ -134,7 +134,7 @@ class SimStorageProcess:
                     self._started = False
                     self._generation += 1  # the new generation cancels a start of the member that is in progress
                     keeping.ended(now, after_s=1e3)
-                case ReleaseControl(reason=reason):
+                case ReleaseStorage(reason=reason):
                     self._timeline.trace(machine.number, f"gives up the quorum storage: {reason}")
                     self._timeline.counts[(0, f"quorum storage given up: {reason}")] += 1
                     self._let_go(keeping, now)
@@ -157,7 +157,7 @@ class SimStorageProcess:
         report = loop.sentinel_report
         if report is None or has_active_peer(report.heard):
             self._alone_since = machine.clock()
-        keeping.mode = desired_control_mode(
+        keeping.mode = desired_claim_mode(
             here=True,
             leaving=loop.membership.leaving,
             lease_held=machine.clock() < machine.lease_until,

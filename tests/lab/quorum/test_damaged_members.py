@@ -18,8 +18,8 @@ from quorate.adapters.etcd.wal import read_wal_end
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
 from quorate.model.base import encode
-from quorate.node.etcd.member import archived_directories
-from quorate.node.etcd.rollback_guard import BlockedMember, blocked_member_file, load_log_positions
+from quorate.node.etcd.member import archived_etcd_data_dirs
+from quorate.node.etcd.rollback_guard import MemberBlockReason, blocked_member_file, load_log_positions
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
 
@@ -49,7 +49,7 @@ def test_damaged_member_of_two_voters_is_rebuilt_and_no_lease_ends() -> None:
         lab.freeze(2, "etcd")
         os.truncate(data_file_path(data_of(lab, 2)), 8192)
         lab.kill(2, ["etcd"])
-        until("the damaged data are set aside", lambda: bool(archived_directories(data_of(lab, 2))), TIMEOUT_S)
+        until("the damaged data are set aside", lambda: bool(archived_etcd_data_dirs(data_of(lab, 2))), TIMEOUT_S)
         until("changes work", lambda: bool(shown(lab, "group", "set", "kept", "description=x")), TIMEOUT_S)
         check_all_have(lab, "kept", 1, 2)
         quorate_output(lab, 1, "node", "rebuild-member", "node1", "--force", "--wait")
@@ -107,7 +107,7 @@ def test_quorum_is_forced_if_both_the_older_and_the_newer_member_are_kept_down(t
         lab.power_off(2)
         shutil.rmtree(data_of(lab, 1))
         shutil.move(copy, data_of(lab, 1))
-        blocked_member_file(data_of(lab, 2)).write_bytes(encode(BlockedMember(ahead_of=(1,))))
+        blocked_member_file(data_of(lab, 2)).write_bytes(encode(MemberBlockReason(ahead_of=(1,))))
         start(lab, 2, 1, 3)
         until_status_says(lab, 1, "its disk is older")
         force_as_told(lab, asked=1, on=2)

@@ -16,7 +16,7 @@ from quorate.model.base import encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Put
-from quorate.node.daemon.forced_quorum import abandon_replaced_store, split_brain_problems
+from quorate.node.daemon.forced_quorum import split_brain_problems, stop_if_quorum_was_forced
 from quorate.node.daemon.peers import PeerEndpoints
 from quorate.node.daemon.watcher import SCHEMA_VERSION_RECORD, Watcher
 from quorate.ports.store import StoreUnavailable
@@ -42,15 +42,15 @@ def endpoints(context: GivenContext) -> list[str]:
 @pytest.mark.parametrize(("own", "heard"), [(7, EARLIER), (EARLIER, LATER), (LATER, forced_epoch(LATER, 0.0))])
 def test_last_voter_stops_its_member_and_asks_only_the_forced_node(own: int, heard: int) -> None:
     context = last_voter(own, heard)
-    assert abandon_replaced_store(context)
+    assert stop_if_quorum_was_forced(context)
     assert EndProcess("etcd") in context.sent
     assert endpoints(context) == [NODES[1].client_url]
-    assert not abandon_replaced_store(context), "the next service goes on"
+    assert not stop_if_quorum_was_forced(context), "the next service goes on"
 
 
 @pytest.mark.parametrize(("own", "heard"), [(7, 9000), (0, LATER), (LATER, EARLIER), (LATER, LATER + 5)])
 def test_node_keeps_its_member_without_proof_of_a_later_forced_quorum(own: int, heard: int) -> None:
-    assert not abandon_replaced_store(last_voter(own, heard))
+    assert not stop_if_quorum_was_forced(last_voter(own, heard))
 
 
 def test_forced_node_does_not_ask_the_member_of_a_lost_node() -> None:

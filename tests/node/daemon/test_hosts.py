@@ -19,7 +19,7 @@ from quorate.core.authority.messages import Order
 from quorate.core.authority.step_context import CommitRequest
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline
-from quorate.core.replication.replica import OpenReplica, ReplicaState, SealReplica
+from quorate.core.replication.replica import OpenReplica, RejectOldPrimary, ReplicaState
 from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value, decode, encode, replace
@@ -491,7 +491,7 @@ async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path
         node.read_store()
         node.loop.on_watch(StorePosition(1, 40), [WatchEvent(f"{keys.SPEC_RESOURCE}d", encode(disk), 40)])
         await node.until_adopted()
-        for step in (OpenReplica(), SealReplica(number=1)):
+        for step in (OpenReplica(), RejectOldPrimary(number=1)):
             node.fleet.send_replica_order(ReplicaCommand(disk, step))
         node.fleet.prepare((disk,))
         node.fleet.send_command(BringOnline(disk, 9))

@@ -20,7 +20,7 @@ from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import StorePosition
 from quorate.node.config.settings import Settings
-from quorate.node.daemon.link_wait import LinkWaiter, lost_addresses, unusable_networks
+from quorate.node.daemon.link_wait import LinkWaiter, addresses_if_all_links_down, unusable_networks
 
 TWO = {"a": "10.0.1.7", "b": "10.0.2.7"}
 BOTH = frozenset({"10.0.1.7", "10.0.2.7"})
@@ -50,9 +50,9 @@ def test_network_is_missing_if_its_address_cannot_be_used_except_on_loopback() -
 def test_an_address_for_clients_does_not_make_a_machine_known_to_the_other_nodes() -> None:
     """All networks of the cluster got new addresses, and the network for clients kept its own."""
     addresses = {**TWO, "client": "10.0.9.7"}
-    assert lost_addresses(addresses, ("client",), frozenset({"10.0.9.7"})) == tuple(TWO.values())
-    assert lost_addresses(addresses, ("client",), frozenset({"10.0.2.7"})) == ()
-    assert lost_addresses(addresses, ("client",), None) == ()
+    assert addresses_if_all_links_down(addresses, ("client",), frozenset({"10.0.9.7"})) == tuple(TWO.values())
+    assert addresses_if_all_links_down(addresses, ("client",), frozenset({"10.0.2.7"})) == ()
+    assert addresses_if_all_links_down(addresses, ("client",), None) == ()
 
 
 @pytest.mark.usefixtures("in_virtual_time")

@@ -12,7 +12,7 @@ from in_memory.commands_run import make_group, make_resource
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 
-from quorate.core.programs.program_locks import ProgramLocks
+from quorate.core.programs.program_locks import ResourceLockTable
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.replication import ReplicaStatus
@@ -55,7 +55,7 @@ async def agent(tmp_path: Path) -> AsyncIterator[Agent]:
         await world.report_states("web", {"db": "online"})
         (resource,) = world.view.resources
         requests = ProgramRequestHandler(
-            GivenContext(world.view, world.store), world.types, ProgramLocks(), lambda: True
+            GivenContext(world.view, world.store), world.types, ResourceLockTable(), lambda: True
         )
 
         async def answer(request: ProgramRequest) -> ProgramAnswer:

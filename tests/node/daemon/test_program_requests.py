@@ -15,7 +15,7 @@ from in_memory.task_context import GivenContext
 
 from quorate.control.cluster.quorum import set_quorum
 from quorate.control.groups import group as groups
-from quorate.core.programs.program_locks import MAX_LOCKS_PER_RESOURCE, ProgramLocks
+from quorate.core.programs.program_locks import MAX_LOCKS_PER_RESOURCE, ResourceLockTable
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.node.daemon.program_requests import ProgramRequestHandler
@@ -32,7 +32,7 @@ class Node:
         self.token = token
         self.locks_known = True
         self.context = GivenContext(world.view, world.store, node=node)
-        self.requests = ProgramRequestHandler(self.context, world.types, ProgramLocks(), lambda: self.locks_known)
+        self.requests = ProgramRequestHandler(self.context, world.types, ResourceLockTable(), lambda: self.locks_known)
 
     async def ask(
         self, method: str, path: str, body: bytes = b"", *, condition: str = "", request: str = "", name: str = "site"

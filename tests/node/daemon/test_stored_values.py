@@ -16,7 +16,7 @@ from quorate.control.groups import checkpoints
 from quorate.control.groups.group import delete_group
 from quorate.control.groups.resource import delete_resource
 from quorate.control.queries.job_runs import list_job_runs
-from quorate.core.programs.program_locks import ProgramLocks
+from quorate.core.programs.program_locks import ResourceLockTable
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.resources.group_data import MAX_VALUE_BYTES
@@ -38,7 +38,7 @@ class Owner:
         self.world = world
         self.ids = {known.record.name: own for own, known in world.view.resources.items()}
         self._requests = ProgramRequestHandler(
-            GivenContext(world.view, world.store), world.types, ProgramLocks(), lambda: True
+            GivenContext(world.view, world.store), world.types, ResourceLockTable(), lambda: True
         )
         self._numbers = itertools.count()
 

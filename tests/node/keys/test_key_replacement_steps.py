@@ -22,7 +22,7 @@ from quorate.model.cluster.nodes import EvictedNode, NodeSpec
 from quorate.model.security.shared_keys import KeyRotation, KeyRotationProgress, split_pem_bundle
 from quorate.node.keys import key_files
 from quorate.node.keys.certificate_renewal import CA_EXPIRY_WARNING_DAYS, CertificateRenewalTask
-from quorate.node.keys.key_rotation_task import CHECKS_PER_FALLBACK_FETCH, KeyRotationTask
+from quorate.node.keys.key_rotation_task import KEY_FETCH_EVERY_N_CHECKS, KeyRotationTask
 from quorate.node.setup.join import load_or_create_key
 from quorate.schema.cluster import KeysResponse
 
@@ -191,7 +191,7 @@ async def test_node_that_hears_most_others_seldom_requests_keys_while_store_is_u
         ]
         await nodes.parts[node].check(store_unresponsive=True)
     assert nodes.askers == {2}
-    for _ in range(CHECKS_PER_FALLBACK_FETCH):
+    for _ in range(KEY_FETCH_EVERY_N_CHECKS):
         await nodes.parts[1].check(store_unresponsive=True)
     assert nodes.askers == {1, 2}, "all nodes that it hears may have missed a replacement"
 

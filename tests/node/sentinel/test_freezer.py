@@ -22,7 +22,7 @@ from quorate.adapters.kernel.static_routes import MAX_ROUTES
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.core.authority.lease import FreezeGroups
 from quorate.core.authority.messages import GroupLimit
-from quorate.node.sentinel.freezer import CannotSuspend, Freezer
+from quorate.node.sentinel.freezer import FreezeFailed, Freezer
 from quorate.node.sentinel.handles import HandleRegistry
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.handles import AddressHandle, OtherHandle, ProcessHandle
@@ -120,7 +120,7 @@ def test_thaw_by_somebody_else_ends_the_suspension(node: Node) -> None:
     node.settle()
     node.check()
     (node.group / "cgroup.freeze").write_text("0")
-    with pytest.raises(CannotSuspend, match="somebody has thawed"):
+    with pytest.raises(FreezeFailed, match="somebody has thawed"):
         node.check()
     node.freezer.kill_all()
     assert (node.group / "cgroup.kill").read_text() == "1"
@@ -135,13 +135,13 @@ def test_suspension_does_not_settle_while_an_agent_has_not_stopped(node: Node) -
 
 def test_nothing_counts_as_frozen_if_the_resource_hosts_may_have_begun_to_end_it(node: Node) -> None:
     """Otherwise the node would report a group as frozen, and never start its killed replica again."""
-    with pytest.raises(CannotSuspend, match="too slow"):
+    with pytest.raises(FreezeFailed, match="too slow"):
         node.suspend(freeze_within_s=0.0)
 
 
 def test_nothing_counts_as_frozen_if_the_cgroup_cannot_be_found(node: Node) -> None:
     node.group.rename(node.group.with_name("hidden"))
-    with pytest.raises(CannotSuspend, match="another mount hides it"):
+    with pytest.raises(FreezeFailed, match="another mount hides it"):
         node.suspend()
 
 
@@ -215,5 +215,5 @@ def test_child_outside_of_the_cgroup_ends_the_suspension(node: Node, *, has_many
             thread.start()
             stack.callback(thread.join)
         stack.callback(done.set)
-        with pytest.raises(CannotSuspend, match="has left the cgroup"):
+        with pytest.raises(FreezeFailed, match="has left the cgroup"):
             node.suspend()

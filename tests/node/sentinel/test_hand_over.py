@@ -10,7 +10,7 @@ import pytest
 from quorate.core.authority.lease import PublishLeaseExpiry
 from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Order, Peer, Renewal, SuspendLimits
 from quorate.core.authority.timings import DEFAULT_TIMINGS, FAST_TIMINGS
-from quorate.core.network.sessions import Envelope
+from quorate.core.network.sessions import SessionHeader
 from quorate.node.sentinel.hand_over import (
     HandOverState,
     InvalidHandOverState,
@@ -21,7 +21,7 @@ from quorate.node.sentinel.hand_over import (
 )
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
 from quorate.node.sentinel.loop import SendDatagram, SentinelLoop
-from quorate.node.sentinel.processes import ChildState
+from quorate.node.sentinel.processes import SavedChildProcess
 from quorate.wire.heartbeat import Frame
 from quorate.wire.sentinel_channel import Pace, Peers
 
@@ -53,7 +53,7 @@ def loop() -> SentinelLoop:
     )
     made.on_order(order, 100.0)
     made.on_renewal(Renewal("1.a", 3, 100.1), 100.1)
-    envelope = Envelope(session=9, to_session=7, counter=5, echo_sent_at=100.0, echo_held_us=0, echo_here=True)
+    envelope = SessionHeader(session=9, to_session=7, counter=5, echo_sent_at=100.0, echo_held_us=0, echo_here=True)
     beat = Heartbeat(PEER, epoch=3, sent_at=50.0, serial=40, up=True, heard=(1,), boot_id="c")
     made.receive("a", Frame(beat, envelope), 100.2)
     made.take_outputs()
@@ -70,7 +70,7 @@ def state_of(loop: SentinelLoop) -> HandOverState:
             Pace(FAST_TIMINGS),
             SuspendLimits((GroupLimit("g", 60.0, ("r",)),)),
         ),
-        children=(ChildState("service", 12, 99.5, True, False, False, ("python", "-m", "service")),),
+        children=(SavedChildProcess("service", 12, 99.5, True, False, False, ("python", "-m", "service")),),
         heartbeat_sockets=(HeartbeatSocket("10.0.0.1", 8, "eth0", 1472, "10.0.0.1"),),
         service=9,
         hosts=(10, 11),
@@ -128,7 +128,7 @@ def test_loop_continues_its_lease_its_session_and_its_knowledge_of_the_peers(loo
     assert sent.frame.envelope.counter > state.datagrams_sent
     assert sent.frame.envelope.echo_sent_at == 50.0
     answer = Acknowledgement(PEER, ME, 3, 100.4)
-    newer = Envelope(session=9, to_session=7, counter=6, echo_sent_at=100.4)
+    newer = SessionHeader(session=9, to_session=7, counter=6, echo_sent_at=100.4)
     following.receive("a", Frame(answer, newer), 100.5)
     assert not [one for one in following.take_outputs() if isinstance(one, PublishLeaseExpiry)], "votes do not block"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quorate.node.sentinel.hang_detector import (
-    CPU_WAIT_CHECK_FRACTION,
+    CPU_CHECK_AT_TIMEOUT_FRACTION,
     DAEMON_START_TIMEOUT_S,
     MAX_CPU_WAIT_S,
     HangDetector,
@@ -60,9 +60,9 @@ def test_silence_is_measured_again_from_the_start_after_the_sentinel_was_frozen(
 
 def test_cpu_wait_is_measured_only_for_an_unresponsive_daemon(watch: HangDetector) -> None:
     watch.on_progress(11.0)
-    assert watch.deadline() == 11.0 + CPU_WAIT_CHECK_FRACTION
-    assert not watch.needs_cpu_wait(11.0 + CPU_WAIT_CHECK_FRACTION / 2)
-    assert watch.needs_cpu_wait(11.0 + CPU_WAIT_CHECK_FRACTION)
+    assert watch.deadline() == 11.0 + CPU_CHECK_AT_TIMEOUT_FRACTION
+    assert not watch.needs_cpu_wait(11.0 + CPU_CHECK_AT_TIMEOUT_FRACTION / 2)
+    assert watch.needs_cpu_wait(11.0 + CPU_CHECK_AT_TIMEOUT_FRACTION)
     watch.on_progress(11.5)
     assert not watch.needs_cpu_wait(11.6)
     watch.stop_watching()

@@ -11,7 +11,7 @@ import pytest
 from real_nodes.real_processes import close_sockets, turn_until
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
-from quorate.core.network.sessions import Envelope
+from quorate.core.network.sessions import SessionHeader
 from quorate.node.sentinel.heartbeat_sockets import LOOPBACK_MTU, MAX_DATAGRAMS_PER_READ, HeartbeatSockets
 from quorate.wire.heartbeat import MAX_FRAME_BYTES, Frame, decode_frame, encode_frame
 from quorate.wire.probe_permit import ECHO_PAYLOAD_BYTES, NONCE_BYTES, create_permit
@@ -25,7 +25,7 @@ ADDRESSES = {
 
 def beat(node: int, serial: int, *, large: bool = False) -> Frame:
     heartbeat = Heartbeat(sender=Peer(node, f"{node}.x"), epoch=1, sent_at=1.0, serial=serial)
-    return Frame(heartbeat, Envelope(node, 0, serial), large=large)
+    return Frame(heartbeat, SessionHeader(node, 0, serial), large=large)
 
 
 class Node:
@@ -57,7 +57,7 @@ def test_a_heartbeat_arrives_on_the_network_it_was_sent_over(selector: selectors
     one, two = Node(1, port, selector), Node(2, port, selector)
     one.sockets.send(2, "b", beat(1, 1))
     turn_until(selector, lambda: bool(two.received))
-    answer = Frame(Acknowledgement(Peer(2, "2.x"), Peer(1, "1.x"), 1, 1.0), Envelope(2, 1, 1))
+    answer = Frame(Acknowledgement(Peer(2, "2.x"), Peer(1, "1.x"), 1, 1.0), SessionHeader(2, 1, 1))
     two.sockets.send(1, "a", answer)
     turn_until(selector, lambda: bool(one.received))
     assert two.received == [("b", beat(1, 1))]
@@ -76,13 +76,13 @@ def test_each_request_gets_one_response_at_the_address_that_sent_it(
 
         def asks(session: int) -> None:
             copy.sendto(
-                encode_frame(Frame(beat(2, 1).message, Envelope(session, 0, 1)), KEY), (ADDRESSES[1]["a"], port)
+                encode_frame(Frame(beat(2, 1).message, SessionHeader(session, 0, 1)), KEY), (ADDRESSES[1]["a"], port)
             )
             before = len(one.received)
             turn_until(selector, lambda: len(one.received) > before)
 
         def answer(to: int, reply: int, serial: int) -> Frame:
-            return Frame(beat(1, serial).message, Envelope(1, to, serial, reply=reply))
+            return Frame(beat(1, serial).message, SessionHeader(1, to, serial, reply=reply))
 
         asks(77)
         one.sockets.send(2, "a", answer(77, 0, 1))  # a normal heartbeat

@@ -7,7 +7,7 @@ import pytest
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Heartbeat, Order, Peer
 from quorate.core.authority.timings import DEFAULT_TIMINGS, HeartbeatTiming, effective_timings
-from quorate.core.network.sessions import Envelope
+from quorate.core.network.sessions import SessionHeader
 from quorate.node.sentinel.loop import TIMINGS_CHANGE_DELAY_S, SendDatagram, SentinelLoop
 from quorate.wire.heartbeat import Frame
 
@@ -17,7 +17,7 @@ OTHER = Peer(2, "2.x")
 def alive(peer: Peer, now: float, serial: int) -> Frame:
     """Return a heartbeat that left its sender just now."""
     heartbeat = Heartbeat(sender=peer, epoch=1, sent_at=now, serial=serial, up=True)
-    return Frame(heartbeat, Envelope(peer.node, 1, serial, echo_sent_at=now))
+    return Frame(heartbeat, SessionHeader(peer.node, 1, serial, echo_sent_at=now))
 
 
 def listening(profile: str = "default") -> SentinelLoop:

@@ -14,7 +14,7 @@ from quorate.node.config.identity import Identity, SavedCluster, save_cluster, w
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import learner_marker_path, member_name
 from quorate.node.hardening import acquire_process_lock
-from quorate.node.setup.force_quorum_plan import plan_forcing
+from quorate.node.setup.force_quorum_plan import build_force_quorum_plan
 
 
 @pytest.fixture
@@ -34,7 +34,7 @@ def file_paths(tmp_path: Path) -> FilePaths:
 
 
 def test_no_sentinel_starts_while_quorum_is_forced(file_paths: FilePaths) -> None:
-    assert plan_forcing(file_paths, ("n2",)).lost_names == ("n2",)
+    assert build_force_quorum_plan(file_paths, ("n2",)).lost_names == ("n2",)
     assert acquire_process_lock(file_paths.sentinel_lock, 0.0) is None, (
         "a sentinel that systemd starts now asks for this"
     )
@@ -43,7 +43,7 @@ def test_no_sentinel_starts_while_quorum_is_forced(file_paths: FilePaths) -> Non
 def test_quorum_is_not_forced_on_a_node_that_runs(file_paths: FilePaths) -> None:
     assert acquire_process_lock(file_paths.sentinel_lock, 0.0) is not None
     with pytest.raises(Refused) as refused:
-        plan_forcing(file_paths, ("n2",))
+        build_force_quorum_plan(file_paths, ("n2",))
     assert [problem.code for problem in refused.value.problems] == ["node_runs"]
 
 
@@ -55,4 +55,4 @@ def test_node_that_was_catching_up_uses_its_newest_data(file_paths: FilePaths, e
     write_data_file(Path(f"{data}.retired-1"), 50)
     write_data_file(data, entry)
     learner_marker_path(data).touch()
-    assert plan_forcing(file_paths, ("n2",)).seed == Path(f"{data}{suffix}")
+    assert build_force_quorum_plan(file_paths, ("n2",)).seed == Path(f"{data}{suffix}")

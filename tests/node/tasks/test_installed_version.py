@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.node.daemon.upgrade import UpgradeRefused, installed_python
+from quorate.node.daemon.upgrade import UpgradeRefused, installed_python_path
 from quorate.node.tasks.installed_version import installed_version
 
 
@@ -27,7 +27,7 @@ def test_upgrade_refuses_a_release_that_other_users_can_have_put_beside_the_runn
     python.parent.mkdir(parents=True)
     python.touch()
     (tmp_path / "current").symlink_to("0.2")
-    assert installed_python(tmp_path / "0.1") == str(python)
+    assert installed_python_path(tmp_path / "0.1") == str(python)
     (tmp_path / "0.2").chmod(0o777)
     with pytest.raises(UpgradeRefused, match="every user"):
-        installed_python(tmp_path / "0.1")
+        installed_python_path(tmp_path / "0.1")

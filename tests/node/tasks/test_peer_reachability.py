@@ -13,7 +13,11 @@ from quorate.core.authority.messages import Heard, Peer
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.quorum.store_member import EtcdMemberStatus
-from quorate.node.tasks.peer_reachability import MAX_MISSED_ETCD_PROBES, MIN_CHECKS_PER_ETCD_PROBE, PeerReachabilityTask
+from quorate.node.tasks.peer_reachability import (
+    MAX_MISSED_ETCD_PROBES,
+    MIN_ETCD_PROBE_INTERVAL_TICKS,
+    PeerReachabilityTask,
+)
 
 NOBODY = "http://127.0.0.1:9"
 """Only root can listen on this port, so no process responds."""
@@ -28,24 +32,24 @@ async def test_node_with_heartbeats_but_an_unreachable_etcd_member_is_reported(t
         context = GivenContext(world.view, etcd_client=etcd_client)
         context.heard_nodes, context.urls = heard, dict.fromkeys((1, 2, 3), NOBODY)
         watch = PeerReachabilityTask(context)
-        for _ in range(MIN_CHECKS_PER_ETCD_PROBE * (MAX_MISSED_ETCD_PROBES - 1)):
+        for _ in range(MIN_ETCD_PROBE_INTERVAL_TICKS * (MAX_MISSED_ETCD_PROBES - 1)):
             await watch.check()
         assert not watch.problems(), "once is no news"
-        for _ in range(MIN_CHECKS_PER_ETCD_PROBE):
+        for _ in range(MIN_ETCD_PROBE_INTERVAL_TICKS):
             await watch.check()
         (told,) = watch.problems()  # node3 sends no heartbeats, so it may have ended
         assert (told.code, told.where) == ("store_member_unreached", "node.node2")
         assert "7402 and 7403" in told.remedy
         async with http2_server(lambda stream: refusal(stream, 14, "etcdserver: no leader")) as url:
             context.urls = dict.fromkeys((1, 2, 3), url)
-            for _ in range(MIN_CHECKS_PER_ETCD_PROBE):
+            for _ in range(MIN_ETCD_PROBE_INTERVAL_TICKS):
                 await watch.check()
         assert not watch.problems(), "the port is open now"
         context.urls = dict.fromkeys((1, 2, 3), NOBODY)
-        for _ in range(MIN_CHECKS_PER_ETCD_PROBE * MAX_MISSED_ETCD_PROBES):
+        for _ in range(MIN_ETCD_PROBE_INTERVAL_TICKS * MAX_MISSED_ETCD_PROBES):
             await watch.check()
         assert watch.problems()
         await world.put((keys.node_status_key(2, "store"), EtcdMemberStatus(node=2, incarnation="2.a", fails=True)))
-        for _ in range(MIN_CHECKS_PER_ETCD_PROBE):
+        for _ in range(MIN_ETCD_PROBE_INTERVAL_TICKS):
             await watch.check()
         assert not watch.problems(), "node2 says itself why its database does not serve"

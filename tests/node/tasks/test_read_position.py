@@ -12,9 +12,9 @@ from in_memory.task_context import GivenContext
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.membership import ClusterFormationRecord
-from quorate.node.tasks.read_position import ReadPosition, ReadPositionTask
+from quorate.node.tasks.read_position import LastReadRevision, LastReadRevisionTask
 
-READ = ReadPosition(generation=1, revision=100, formed=40)
+READ = LastReadRevision(generation=1, revision=100, formed=40)
 
 
 @pytest.mark.parametrize(
@@ -34,17 +34,17 @@ async def test_new_daemon_compares_the_saved_read_position_with_the_store(world:
     context = GivenContext(world.view, world.store, root=tmp_path / "node")
     path = context.file_paths.read_position
     path.parent.mkdir(parents=True)
-    assert not await ReadPositionTask(context).is_ahead(), "a new node has read nothing"
+    assert not await LastReadRevisionTask(context).is_ahead(), "a new node has read nothing"
     await world.put((keys.CLUSTER_FORMATION, ClusterFormationRecord(epoch=3, at_s=1.0)))
     position, formed = world.view.position, world.view.formed
     assert formed is not None
-    same = ReadPosition(generation=position.generation, revision=position.revision, formed=formed.revision)
+    same = LastReadRevision(generation=position.generation, revision=position.revision, formed=formed.revision)
     path.write_bytes(encode(same))
-    assert not await ReadPositionTask(context).is_ahead()
+    assert not await LastReadRevisionTask(context).is_ahead()
     path.write_bytes(
-        encode(ReadPosition(generation=position.generation, revision=position.revision + 9, formed=formed.revision))
+        encode(LastReadRevision(generation=position.generation, revision=position.revision + 9, formed=formed.revision))
     )
-    assert await ReadPositionTask(context).is_ahead()
+    assert await LastReadRevisionTask(context).is_ahead()
 
 
 @pytest.mark.slow
@@ -53,9 +53,9 @@ async def test_position_is_saved_in_a_cluster_that_was_formed_only_once(world: N
     context = GivenContext(world.view, world.store, root=tmp_path / "node")
     assert world.view.formed is None
     async with asyncio.timeout(20.0), asyncio.TaskGroup() as tasks:
-        saving = tasks.create_task(ReadPositionTask(context).run())
+        saving = tasks.create_task(LastReadRevisionTask(context).run())
         while not context.file_paths.read_position.exists():  # noqa: ASYNC110 - a file has no event
             await asyncio.sleep(0.05)
         saving.cancel()
     await world.put((keys.CLUSTER_FORMATION, ClusterFormationRecord(epoch=3, at_s=1.0)))
-    assert not await ReadPositionTask(context).is_ahead()
+    assert not await LastReadRevisionTask(context).is_ahead()

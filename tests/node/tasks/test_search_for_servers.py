@@ -21,11 +21,11 @@ from quorate.files.processes import read_process
 from quorate.model import keys
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.resources.maintenance import Maintenance
-from quorate.model.resources.replication import DataAdoption, ReplicationRecord
+from quorate.model.resources.replication import AuthoritativeDataChoice, ReplicationRecord
 from quorate.node.tasks.unmanaged_servers import (
     JOIN_TIMEOUT_S,
     STOP_GRACE_PERIOD_S,
-    STOPPED_REPORT_TTL_S,
+    STOPPED_SERVER_REPORT_TTL_S,
     UnmanagedServerTask,
 )
 from quorate.resources.server_processes import REDIS_DATASET_ID_FILE
@@ -76,7 +76,7 @@ async def test_server_that_ignores_the_request_is_killed_and_shown_for_a_time(no
         assert lives(server.pid)
         assert await node.search(STOP_GRACE_PERIOD_S, STOP_GRACE_PERIOD_S) == ["unmanaged_server_stopped"]
         assert not lives(server.pid)
-    assert await node.search(STOP_GRACE_PERIOD_S + STOPPED_REPORT_TTL_S) == []
+    assert await node.search(STOP_GRACE_PERIOD_S + STOPPED_SERVER_REPORT_TTL_S) == []
 
 
 @pytest.mark.parametrize("why", ["maintenance", "stopped", "new", "adoption", "other database"])
@@ -86,9 +86,11 @@ async def test_server_is_only_reported_while_a_person_may_need_it(node: Node, wh
     elif why == "stopped":
         node.cluster.intent(persistent_state=False)
     else:
-        data, adoption = {"new": ("", None), "adoption": ("7", DataAdoption(node=1)), "other database": ("8", None)}[
-            why
-        ]
+        data, adoption = {
+            "new": ("", None),
+            "adoption": ("7", AuthoritativeDataChoice(node=1)),
+            "other database": ("8", None),
+        }[why]
         node.cluster.put(f"{keys.REPLICATION}db", ReplicationRecord(data=data, adoption=adoption))
     with lookalike("postgres", node.data) as server:
         assert await node.search(0, 0, STOP_GRACE_PERIOD_S) == ["unmanaged_server_runs"]

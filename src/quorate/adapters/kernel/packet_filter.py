@@ -116,20 +116,20 @@ class AddressGuard(_FilterTable):
         if timeout_ms <= 0:
             self.revoke()
             return
-        if self._try_commit(rules.build_renew_messages(self._table, self._families, timeout_ms)):
+        if self._try_commit(rules.build_lease_renewal(self._table, self._families, timeout_ms)):
             return
         # There is no element to replace: this is the first renewal, or the previous lease has expired. The new IPv4 and
         # IPv6 elements may expire a tick apart.
         for family in self._families:
-            if not self._try_commit(rules.build_renew_messages(self._table, (family,), timeout_ms)):
-                self._commit([rules.build_grant_message(self._table, family, timeout_ms)])
+            if not self._try_commit(rules.build_lease_renewal(self._table, (family,), timeout_ms)):
+                self._commit([rules.build_lease_grant(self._table, family, timeout_ms)])
 
     def revoke(self) -> None:
         """Block all traffic of the virtual IPs immediately. Raises AddressGuardMissing, AddressGuardRefused."""
         missing = [
             family
             for family in self._families
-            if not self._try_commit([rules.build_revoke_message(self._table, family)])
+            if not self._try_commit([rules.build_lease_revocation(self._table, family)])
         ]
         if missing:
             self.list_protected()  # raises AddressGuardMissing if the guard is missing, and not only its lease
@@ -140,13 +140,13 @@ class AddressGuard(_FilterTable):
         Raises AddressGuardMissing, AddressGuardRefused.
         """
         self._commit(
-            [rules.build_protect_message(self._table, family, address) for family in rules.families_of(address)]
+            [rules.build_add_ip_message(self._table, family, address) for family in rules.nft_families_of(address)]
         )
 
     def unprotect(self, address: str) -> None:
         """Stop filtering a virtual IP. Idempotent. The caller must first remove the IP from its interface."""
-        for family in rules.families_of(address):
-            self._try_commit([rules.build_unprotect_message(self._table, family, address)])
+        for family in rules.nft_families_of(address):
+            self._try_commit([rules.build_remove_ip_message(self._table, family, address)])
 
     def list_protected(self) -> tuple[str, ...]:
         """Return the virtual IPs in the nftables filter. Raises AddressGuardMissing, AddressGuardRefused."""

@@ -86,7 +86,7 @@ def build_batch(entries: Iterable[BatchMessage], sequence: int = 1) -> bytes:
     return b"".join(parts)
 
 
-def families_of(address: str) -> tuple[int, ...]:
+def nft_families_of(address: str) -> tuple[int, ...]:
     """Return the nftables families that carry an address: `ip` and `arp` for IPv4, `ip6` for IPv6."""
     return (NFPROTO_IPV6,) if ":" in address else IPV4_FAMILIES
 
@@ -150,19 +150,19 @@ def build_delete_table_message(table: str, family: int) -> BatchMessage:
     return BatchMessage(family, _DELETE_TABLE, 0, encode_string(1, table))
 
 
-def build_grant_message(table: str, family: int, timeout_ms: int) -> BatchMessage:
+def build_lease_grant(table: str, family: int, timeout_ms: int) -> BatchMessage:
     """Return the nftables message that lets traffic of the virtual IPs pass for `timeout_ms`."""
     body = _elements(table, LEASE_SET_NAME, [_PROTOCOL[family]], timeout_ms)
     return BatchMessage(family, _NEW_ELEMENT, netlink.NLM_F_CREATE, body)
 
 
 @functools.cache  # the message is part of every renewal
-def build_revoke_message(table: str, family: int) -> BatchMessage:
+def build_lease_revocation(table: str, family: int) -> BatchMessage:
     """Return the nftables message that immediately blocks all virtual IPs of an address family."""
     return BatchMessage(family, _DELETE_ELEMENT, 0, _elements(table, LEASE_SET_NAME, [_PROTOCOL[family]]))
 
 
-def build_renew_messages(table: str, families: Iterable[int], timeout_ms: int) -> list[BatchMessage]:
+def build_lease_renewal(table: str, families: Iterable[int], timeout_ms: int) -> list[BatchMessage]:
     """Return the nftables messages that allow traffic of the virtual IPs for the next `timeout_ms`.
 
     The messages delete and re-add the element of the `lease` set. Send them as one batch, so the set is never empty.
@@ -170,18 +170,18 @@ def build_renew_messages(table: str, families: Iterable[int], timeout_ms: int) -
     return [
         entry
         for family in families
-        for entry in (build_revoke_message(table, family), build_grant_message(table, family, timeout_ms))
+        for entry in (build_lease_revocation(table, family), build_lease_grant(table, family, timeout_ms))
     ]
 
 
-def build_protect_message(table: str, family: int, address: str) -> BatchMessage:
+def build_add_ip_message(table: str, family: int, address: str) -> BatchMessage:
     """Return the nftables message that adds a virtual IP to the set that is blocked without a lease."""
     return BatchMessage(
         family, _NEW_ELEMENT, netlink.NLM_F_CREATE, _elements(table, GUARDED_SET_NAME, [netlink.pack_address(address)])
     )
 
 
-def build_unprotect_message(table: str, family: int, address: str) -> BatchMessage:
+def build_remove_ip_message(table: str, family: int, address: str) -> BatchMessage:
     """Return the nftables message that removes a virtual IP from the set that is blocked without a lease."""
     return BatchMessage(family, _DELETE_ELEMENT, 0, _elements(table, GUARDED_SET_NAME, [netlink.pack_address(address)]))
 

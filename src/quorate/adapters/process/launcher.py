@@ -29,7 +29,7 @@ from quorate.adapters.process.requests import (
     create_secrets_memfd,
     encode,
 )
-from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
+from quorate.adapters.process.sandbox import KILL_TARGET_ALL, LaunchFailed, Sandbox, open_sandbox
 from quorate.adapters.process.weak_sandbox import SubreaperSandbox
 from quorate.files.lab_isolation import has_weak_isolation
 from quorate.model.base import LocalValue
@@ -51,7 +51,7 @@ If hundreds of programs start together, the first ones then run early instead of
 SPARE_SANDBOX_TTL_S: Final = 30.0
 MAX_SPARE_SANDBOXES: Final = 200
 """Maximum number of spare sandboxes. Each takes about 2 MB of memory."""
-MAX_CALL_OUTPUT_BYTES: Final = 100_000
+MAX_CAPTURED_OUTPUT_BYTES: Final = 100_000
 
 
 class LaunchSpec(LocalValue, kw_only=True):
@@ -129,7 +129,7 @@ class SandboxedProcess:
     async def stop(self, grace_s: float) -> ExitStatus:
         """Send the stop signal to all processes, kill them after `grace_s`, and wait until they have exited."""
         self._stopping = True
-        self._sandbox.send_signals(ALL_PROCESSES, self._launch.stop_signal, signal.SIGCONT)
+        self._sandbox.send_signals(KILL_TARGET_ALL, self._launch.stop_signal, signal.SIGCONT)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(grace_s):
                 return await self.wait()
@@ -279,7 +279,7 @@ class Launcher:
         """
         data = bytearray()
         pipe, pipe_end = os.pipe()
-        reader = PipeReader(pipe, lambda more: data.extend(more[: MAX_CALL_OUTPUT_BYTES - len(data)]))
+        reader = PipeReader(pipe, lambda more: data.extend(more[: MAX_CAPTURED_OUTPUT_BYTES - len(data)]))
         end: ExitStatus | None = None
         pid = 0
         try:
@@ -296,7 +296,7 @@ class Launcher:
             if rest >= 0:
                 output = self._forward_output(rest, ReadOutput("", 0, ""), launch.secrets, on_line)
                 sandbox.ended.add_done_callback(lambda _: output.close())
-        return end, decode_complete_lines(bytes(data), MAX_CALL_OUTPUT_BYTES)
+        return end, decode_complete_lines(bytes(data), MAX_CAPTURED_OUTPUT_BYTES)
 
     def _forward_output(
         self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]

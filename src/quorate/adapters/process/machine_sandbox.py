@@ -25,9 +25,9 @@ from typing import Final
 
 from quorate.adapters.process.helper_client import PROCESS_EXIT_TIMEOUT_S, ProcessHelper
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, StartProgram
-from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
+from quorate.adapters.process.sandbox import KILL_TARGET_ALL, LaunchFailed, Sandbox, open_sandbox
 from quorate.files.cgroups import (
-    SANDBOX_CGROUP_PREFIX,
+    RESOURCE_CGROUP_PREFIX,
     cgroup_directory_of,
     destroy_cgroup,
     kill_processes_in,
@@ -72,7 +72,7 @@ class MachineSandbox(Sandbox):
     def send_signals(self, target: int, *signals: int) -> None:
         for pid, handle in self._handles().items():
             with contextlib.suppress(ProcessLookupError):
-                if target in {ALL_PROCESSES, pid, -os.getpgid(pid)}:
+                if target in {KILL_TARGET_ALL, pid, -os.getpgid(pid)}:
                     for number in signals:
                         signal.pidfd_send_signal(handle, number)  # noqa: TID251 - in its control group
             os.close(handle)
@@ -128,7 +128,7 @@ class MachineSandbox(Sandbox):
 
 async def open_machine_sandbox(helper: ProcessHelper, parent: Path) -> MachineSandbox:
     """Create a sandbox in a new cgroup below `parent`, without a PID namespace. Raises LaunchFailed."""
-    directory = parent / f"{SANDBOX_CGROUP_PREFIX}{uuid.uuid4().hex[:12]}"
+    directory = parent / f"{RESOURCE_CGROUP_PREFIX}{uuid.uuid4().hex[:12]}"
 
     def create(helper: ProcessHelper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:
         os.close(guard_output)

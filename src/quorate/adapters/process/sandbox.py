@@ -21,7 +21,7 @@ from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, SendSignals, StartProgram
 from quorate.runtime.tasks import start_task
 
-ALL_PROCESSES: Final = -1
+KILL_TARGET_ALL: Final = -1
 """The kill(2) target for every process of a sandbox except init."""
 
 
@@ -133,7 +133,7 @@ class Sandbox:
         self.on_empty = self.kill
         if self.is_empty:
             self.kill()
-        self.send_signals(ALL_PROCESSES, signal.SIGTERM, signal.SIGCONT)
+        self.send_signals(KILL_TARGET_ALL, signal.SIGTERM, signal.SIGCONT)
         await asyncio.wait({self.ended}, timeout=grace_s)
         self.kill()
         await asyncio.shield(self.ended)

@@ -14,7 +14,7 @@ import signal
 
 from quorate.adapters.process.helper_client import ProcessHelper, wait_for_exit
 from quorate.adapters.process.proc import children_of, start_time_ticks
-from quorate.adapters.process.sandbox import ALL_PROCESSES, Sandbox
+from quorate.adapters.process.sandbox import KILL_TARGET_ALL, Sandbox
 from quorate.adapters.process.subreaper import STARTED_MESSAGE_PREFIX
 from quorate.runtime.overriding import override
 
@@ -45,7 +45,7 @@ class SubreaperSandbox(Sandbox):
             handles: dict[int, int] = {}
             for pid in self._processes():
                 with contextlib.suppress(ProcessLookupError):
-                    if target in {ALL_PROCESSES, pid, -os.getpgid(pid)}:
+                    if target in {KILL_TARGET_ALL, pid, -os.getpgid(pid)}:
                         handles[pid] = os.pidfd_open(pid)
                         opened.callback(os.close, handles[pid])
             for pid in sorted(handles.keys() & self._processes()):  # check again, to guard against PID reuse

@@ -62,7 +62,7 @@ class DiskFileSystem:
             with contextlib.suppress(OSError):  # after errors, XFS has shut itself down, and opens nothing
                 directory = os.open(self._root(), os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
                 try:
-                    file_systems.shut_down_by_fd(directory)
+                    file_systems.shut_down_fs_by_fd(directory)
                 finally:
                     os.close(directory)
         (mount,), self.descriptors = self.descriptors, ()

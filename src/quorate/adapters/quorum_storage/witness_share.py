@@ -26,7 +26,7 @@ from quorate.ports.quorum_storage import StorageLost
 
 GENERATION_DIR_PREFIX: Final = "generation-"
 _GENERATION: Final = re.compile(f"{GENERATION_DIR_PREFIX}([0-9]{{1,18}})")
-RETAINED_GENERATIONS: Final = 8
+RETAINED_RECORD_VERSIONS: Final = 8
 """Number of generations to keep. It exceeds the number of swaps possible while a listing is stale."""
 
 
@@ -114,7 +114,7 @@ class FileShareWitness:
         finally:
             shutil.rmtree(staging, ignore_errors=True)
         try_fsync_directory(self._path)
-        for generation in self._generations()[:-RETAINED_GENERATIONS]:
+        for generation in self._generations()[:-RETAINED_RECORD_VERSIONS]:
             shutil.rmtree(self._directory(generation), ignore_errors=True)
         return True
 

@@ -152,7 +152,7 @@ def decode_sense(sense: bytes) -> tuple[int, int]:
     return 0, 0
 
 
-def was_executed(response: ScsiResponse, what: str) -> bool:
+def check_scsi_status(response: ScsiResponse, what: str) -> bool:
     """Return True if a SCSI command succeeded, and False after a transient error. Other errors raise ScsiError."""
     match response.status:
         case ScsiStatus.GOOD:

@@ -83,6 +83,6 @@ class ReservationClient:
     def _try(self, attempt: Callable[[], ScsiResponse], what: str) -> ScsiResponse:
         for _ in range(MAX_COMMAND_ATTEMPTS):
             response = attempt()
-            if commands.was_executed(response, what):
+            if commands.check_scsi_status(response, what):
                 return response
         raise ScsiError(f"{what}: not completed after {MAX_COMMAND_ATTEMPTS} attempts")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.adapters.encryption import read_keyring_text
+from quorate.adapters.encryption import keyring_from_text
 from quorate.api.call import ApiCall, NoInput
 from quorate.control.backup import backup
 from quorate.control.backup import restore as restoring
@@ -21,15 +21,15 @@ async def take_backup(call: ApiCall[BackupRequest]) -> BackupArchive:
 
     Secrets are included only if the request has a key derived from a passphrase.
     """
-    await execute(call.context, backup.audit_backup, call.change_context())
-    keys = read_keyring_text(call.body.key) if call.body.passphrase is not None else None
+    await execute(call.context, backup.build_backup_audit_entry, call.change_context())
+    keys = keyring_from_text(call.body.key) if call.body.passphrase is not None else None
     reason = call.query.get("reason", "")
     return await backup.take_backup(call.context, call.author, reason, call.body.passphrase, keys)
 
 
 async def restore_backup(call: ApiCall[RestoreRequest]) -> RestoreResult:
     """Restore the configuration from a backup. With `preview`, only show what would change."""
-    keys = read_keyring_text(call.body.key) if call.body.key else None
+    keys = keyring_from_text(call.body.key) if call.body.key else None
     return await restoring.restore(call.context, call.body, call.author, call.query.get("reason", ""), keys)
 
 

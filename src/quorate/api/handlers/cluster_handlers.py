@@ -63,7 +63,7 @@ async def change_cluster(call: ApiCall[PropertyChange]) -> ChangeResponse:
     )
     response = await call.run_change(
         lambda view, change_context: cluster.change_cluster(view, call.body, change_context),
-        (lambda view, done: wait.until_core_group_online(done.operation)) if has_address else until_committed,  # noqa: ARG005
+        (lambda view, done: wait.until_cluster_ip_online(done.operation)) if has_address else until_committed,  # noqa: ARG005
     )
     given = ((find_common_property(CLUSTER_PROPERTIES, name), value) for name, value in call.body.properties.items())
     return await with_path_warning(response, CLUSTER_PROPERTIES, {one.name: value for one, value in given if one})
@@ -140,7 +140,7 @@ async def list_properties(call: ApiCall[NoInput]) -> PropertyList:
     `kind` selects a kind of object, and `object` selects one object.
     """
     context, kind, name = call.context, call.query.get("kind", ""), call.query.get("object", "")
-    numerous = await in_thread(properties.bulk_properties, freeze_context(context, context.types), kind, name)
+    numerous = await in_thread(properties.precompute_properties, freeze_context(context, context.types), kind, name)
     return properties.list_properties(context, kind, name, numerous)
 
 

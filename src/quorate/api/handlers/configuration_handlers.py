@@ -17,13 +17,13 @@ from quorate.api.handlers.preflight_handlers import (
 )
 from quorate.api.inputs import truncate_problems
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, validate_resource_properties
-from quorate.control.configuration.commands import ApplyInput
+from quorate.control.configuration.commands import ApplyConfigInput
 from quorate.control.configuration.export import commands_to_set_secrets, desired_state, export_configuration
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
-from quorate.control.execution.executor import TemporarilyRefused, with_spec_order_guard
+from quorate.control.execution.executor import TemporarilyRefused, with_config_unchanged_guard
 from quorate.control.execution.lookup import find_resource
-from quorate.control.execution.read_context import cache_freshness, freeze_context, not_formed_error
+from quorate.control.execution.read_context import cache_freshness, cluster_not_formed_error, freeze_context
 from quorate.control.groups.already_running import RunningProbeResult
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -37,8 +37,8 @@ from quorate.schema.configuration import Configuration, ConfigurationDifference,
 from quorate.schema.preflight import ResourcePreflightRequest
 from quorate.wire.configuration_file import ParsedConfigurationFile, serialize_configuration
 
-MAX_PLAN_ATTEMPTS: Final = 20
-PLAN_LOCK_TIMEOUT_S: Final = 300.0
+MAX_CONFIG_APPLY_ATTEMPTS: Final = 20
+CONFIG_APPLY_LOCK_TIMEOUT_S: Final = 300.0
 
 
 async def export_configuration_file(call: ApiCall[NoInput]) -> ConfigurationText:
@@ -48,7 +48,7 @@ async def export_configuration_file(call: ApiCall[NoInput]) -> ConfigurationText
     """
     context, view = call.context, call.context.view
     if view.cluster is None:
-        raise not_formed_error(context)
+        raise cluster_not_formed_error(context)
     found = export_configuration(view, context.types, call.query.get("managed_by"), states=call.flag("states"))
     comments = [
         f"Configuration of cluster {view.cluster.record.name}.",
@@ -97,25 +97,25 @@ async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> Chang
                 ]
     agents = {device.agent for device in wanted.fence_devices.values()}
     absent = frozenset(agent for agent in agents if not context.agents.has(agent))
-    given = ApplyInput(
+    given = ApplyConfigInput(
         wanted, not content.problems, call.body.secrets, violations, absent, await _already_running(call, wanted)
     )
     return await _plan_and_commit(call, given, content)
 
 
 async def _plan_and_commit(
-    call: ApiCall[ConfigurationRequest], given: ApplyInput, content: ParsedConfigurationFile
+    call: ApiCall[ConfigurationRequest], given: ApplyConfigInput, content: ParsedConfigurationFile
 ) -> ChangeResponse:
     """Plan and commit a configuration file under a lock, because a concurrent commit would invalidate the plan."""
     try:
-        async with asyncio.timeout(PLAN_LOCK_TIMEOUT_S):
+        async with asyncio.timeout(CONFIG_APPLY_LOCK_TIMEOUT_S):
             await call.context.plan_lock.acquire()
     except TimeoutError:
-        raise Refused([error("worker_busy", seconds=f"{PLAN_LOCK_TIMEOUT_S:g}")]) from None
+        raise Refused([error("worker_busy", seconds=f"{CONFIG_APPLY_LOCK_TIMEOUT_S:g}")]) from None
     with contextlib.ExitStack() as turn:
         turn.callback(call.context.plan_lock.release)
         call = replace(call, on_committed=turn.close)  # the next file does not wait until the groups are online
-        for _ in range(MAX_PLAN_ATTEMPTS):
+        for _ in range(MAX_CONFIG_APPLY_ATTEMPTS):
             with contextlib.suppress(_PlanOutdated):
                 return await call.run_change(_use_once(await _plan(call, given, content)), _states_reached)
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
@@ -147,7 +147,7 @@ class _PlanOutdated(Exception):
 
 
 async def _plan(
-    call: ApiCall[ConfigurationRequest], given: ApplyInput, content: ParsedConfigurationFile
+    call: ApiCall[ConfigurationRequest], given: ApplyConfigInput, content: ParsedConfigurationFile
 ) -> Transaction[ChangeResult]:
     """Return the transaction that applies the file. Raise Refused with all problems.
 
@@ -161,7 +161,7 @@ async def _plan(
 
 
 def _make_plan(
-    view: ClusterView, given: ApplyInput, content: ParsedConfigurationFile, change_context: ChangeContext
+    view: ClusterView, given: ApplyConfigInput, content: ParsedConfigurationFile, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     try:
         change = apply_configuration(view, given, change_context)
@@ -170,7 +170,7 @@ def _make_plan(
     if content.problems:
         raise Refused(_with_line_numbers(content, content.problems))
     warnings = _with_line_numbers(content, (*content.warnings, *change.result.warnings))
-    return with_spec_order_guard(view, replace(change, result=replace(change.result, warnings=warnings)))
+    return with_config_unchanged_guard(view, replace(change, result=replace(change.result, warnings=warnings)))
 
 
 def _use_once(planned: Transaction[ChangeResult]) -> Command:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from quorate.api.call import ApiCall
-from quorate.control.groups.adoption import data_lineage, database_resource_of
+from quorate.control.groups.adoption import data_id_and_generation, database_resource_of
 from quorate.core.group_run.unmanaged import unmanaged_server_errors
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
@@ -31,7 +31,7 @@ async def start_or_poll_database_job(call: ApiCall[DatabaseJobRequest]) -> Datab
         servers := unmanaged_server_errors(context.view, spec.id)
     ):  # their commits are not archived
         raise Refused(servers)
-    data, timeline = data_lineage(context.view, spec)
+    data, timeline = data_id_and_generation(context.view, spec)
     others = (known.record for known in context.view.resources.values() if known.record.id != spec.id)
     directories = tuple(
         str(effective_values(one.properties, str(context.node)).get("data_directory", POSTGRESQL_DATA_DIRECTORY))

@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.api.call import ApiCall, single_change_handler, until_committed
 from quorate.control.cluster import alert_receivers
-from quorate.files.path_uses import PATH_CHECK_TIMEOUT_S, USES_REJECTED_IF_UNSAFE, unsafe_path_error
+from quorate.files.path_uses import PATH_CHECK_TIMEOUT_S, PATH_USES_REQUIRING_SAFETY, unsafe_path_error
 from quorate.model.base import replace
 from quorate.model.problems import warning
 from quorate.model.resources.path_use import PathUse
@@ -26,7 +26,7 @@ async def with_path_warning(
 ) -> ChangeResponse:
     """Add a warning to the response if a path in `values` is unsafe for root to use."""
     reason = await unsafe_path_error(
-        definitions, values, USES_REJECTED_IF_UNSAFE, DiskExecutor("its disk", PATH_CHECK_TIMEOUT_S)
+        definitions, values, PATH_USES_REQUIRING_SAFETY, DiskExecutor("its disk", PATH_CHECK_TIMEOUT_S)
     )
     return (
         replace(response, warnings=(*response.warnings, warning("path_unsafe", reason=reason))) if reason else response

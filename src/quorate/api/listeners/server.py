@@ -34,7 +34,7 @@ SHUTDOWN_GRACE_S: Final = 2.0
 
 LISTEN_RETRY_INTERVAL_S: Final = 5.0
 
-MAX_CONCURRENCY: Final = 256
+UVICORN_CONCURRENCY_LIMIT: Final = 256
 
 
 class ConsoleSocket(LocalValue):
@@ -90,7 +90,7 @@ class ApiServer:
             proxy_headers=False,
             server_header=False,
             date_header=False,
-            limit_concurrency=MAX_CONCURRENCY,
+            limit_concurrency=UVICORN_CONCURRENCY_LIMIT,
             interface="asgi3",
         )
         config.load()

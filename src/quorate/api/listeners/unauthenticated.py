@@ -23,11 +23,11 @@ MAX_UNAUTHENTICATED_PER_SOURCE: Final = 4
 ACCEPT_BATCH_SIZE: Final = 8
 ACCEPT_BACKLOG: Final = 128
 
-ACCEPT_LOOP_ITERATIONS: Final = 4
+LOOP_YIELDS_AFTER_ACCEPT: Final = 4
 """Event loop iterations until an accepted connection has a protocol that owns it. If the server closes earlier, the
 connection leaks, and asyncio offers no way to wait for this."""
 
-CLOSE_LOOP_ITERATIONS: Final = 4
+LOOP_YIELDS_AFTER_CLOSE: Final = 4
 
 HANDSHAKE_TIMEOUT_S: Final = 3.0
 
@@ -65,7 +65,7 @@ class UnauthenticatedConnections:
         """Close all unauthenticated connections at shutdown. asyncio does not close those still in the handshake."""
         for known in list(self._open):
             self._disconnect(known)
-        for _ in range(CLOSE_LOOP_ITERATIONS):
+        for _ in range(LOOP_YIELDS_AFTER_CLOSE):
             await asyncio.sleep(0)
 
     def _disconnect(self, known: tuple[socket.socket, str]) -> None:
@@ -74,7 +74,7 @@ class UnauthenticatedConnections:
             known[0].shutdown(socket.SHUT_RDWR)  # the event loop reads EOF and closes the socket
 
 
-class CountingListener(socket.socket):
+class ConnectionLimitingSocket(socket.socket):
     """A listening socket that applies the limit on unauthenticated connections before the TLS handshake."""
 
     unauthenticated: UnauthenticatedConnections | None = None
@@ -106,7 +106,7 @@ def tcp_listener(
     """
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     # Pass IPPROTO_TCP explicitly, or asyncio does not set TCP_NODELAY and each response takes 40 ms longer.
-    listener = CountingListener(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
+    listener = ConnectionLimitingSocket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
     listener.unauthenticated = unauthenticated
     try:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -173,7 +173,7 @@ async def stop_listening(*servers: asyncio.Server) -> None:
     for listening in (one for server in servers for one in server.sockets):
         asyncio.get_running_loop().remove_reader(listening.fileno())
     try:
-        for _ in range(ACCEPT_LOOP_ITERATIONS):
+        for _ in range(LOOP_YIELDS_AFTER_ACCEPT):
             await asyncio.sleep(0)
     finally:
         for server in servers:

@@ -11,7 +11,7 @@ from quorate.adapters.contexts import ClientContext, create_context_directory, s
 from quorate.cli.prompts import prompt
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret
-from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
+from quorate.cli.session import Session, modifying_command, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo
 from quorate.output.times import format_utc_time
 from quorate.schema.objects import ClusterStatus
@@ -60,7 +60,7 @@ def user() -> None:
     metavar="DIR",
     help="Write the certificate and its key into this new directory. Default: ./CLUSTER-USER.",
 )
-@read_command
+@read_only_command
 def certificate(session: Session, name: str, role: str, days: int, directory: str) -> None:
     r"""Issue a client certificate for a user.
 
@@ -106,7 +106,7 @@ def certificate(session: Session, name: str, role: str, days: int, directory: st
 
 @user.command("list")
 @click.option("--sessions", is_flag=True, help="List the open sessions of the web console instead.")
-@read_command
+@read_only_command
 def list_users(session: Session, sessions: bool) -> None:
     r"""List all users with their roles, or their sessions.
 
@@ -121,7 +121,7 @@ def list_users(session: Session, sessions: bool) -> None:
 @user.command("revoke")
 @click.argument("name", metavar="USER|ID")
 @click.option("--session", "is_session", is_flag=True, help="Only sign out the console session with this ID or prefix.")
-@change_command
+@modifying_command
 def revoke_user(session: Session, name: str, is_session: bool) -> None:
     r"""Revoke a user's access, or one session.
 
@@ -151,7 +151,7 @@ def revoke_user(session: Session, name: str, is_session: bool) -> None:
     metavar="FILE",
     help="Read the password from this file. `-`: standard input, even if it is not a terminal.",
 )
-@change_command
+@modifying_command
 def password(session: Session, name: str, role: str | None, password_file: str | None) -> None:
     r"""Set a password for the web console.
 
@@ -172,7 +172,7 @@ def password(session: Session, name: str, role: str | None, password_file: str |
 
 
 @click.command()
-@read_command
+@read_only_command
 def console(session: Session) -> None:
     r"""Show the addresses of the web console, with a link that signs you in.
 
@@ -209,7 +209,7 @@ def token() -> None:
 )
 @click.option("--witness", is_flag=True, help="Create a token for a witness host instead of a node.")
 @click.option("--quiet", is_flag=True, help="Print only the token.")
-@read_command
+@read_only_command
 def create(session: Session, hours: int, witness: bool, quiet: bool) -> None:
     r"""Create a token with which one machine can join.
 
@@ -237,7 +237,7 @@ def create(session: Session, hours: int, witness: bool, quiet: bool) -> None:
 
 
 @token.command("list")
-@read_command
+@read_only_command
 def list_tokens(session: Session) -> None:
     r"""List tokens with their IDs and states.
 
@@ -253,7 +253,7 @@ def list_tokens(session: Session) -> None:
 
 @token.command("revoke")
 @click.argument("id")
-@change_command
+@modifying_command
 def revoke_token(session: Session, id: str) -> None:  # noqa: A002 - what a person reads in the usage line
     r"""Revoke a token, so that no machine can join with it.
 

@@ -8,7 +8,7 @@ from typing import Final
 import click
 
 from quorate.cli.quantities import QuantityType
-from quorate.cli.session import Session, change_command, refuse_options
+from quorate.cli.session import Session, modifying_command, refuse_options
 from quorate.schema.groups import MaintenanceRequest
 
 MAINTENANCE_MESSAGES: Final = defaultdict(
@@ -40,7 +40,7 @@ def set_maintenance(session: Session, kind: str, name: str, for_s: int, *, off: 
 @click.argument("name", metavar="GROUP")
 @DURATION_OPTION
 @OFF_OPTION
-@change_command
+@modifying_command
 def of_group(session: Session, name: str, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of a group.
 
@@ -59,7 +59,7 @@ def of_group(session: Session, name: str, for_s: int, off: bool) -> None:
 @click.argument("name", metavar="RESOURCE")
 @DURATION_OPTION
 @OFF_OPTION
-@change_command
+@modifying_command
 def of_resource(session: Session, name: str, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of a resource.
 
@@ -80,7 +80,7 @@ def of_resource(session: Session, name: str, for_s: int, off: bool) -> None:
 @click.argument("name", metavar="NODE")
 @DURATION_OPTION
 @OFF_OPTION
-@change_command
+@modifying_command
 def of_node(session: Session, name: str, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of a node.
 
@@ -98,7 +98,7 @@ def of_node(session: Session, name: str, for_s: int, off: bool) -> None:
 @click.command("maintenance")
 @DURATION_OPTION
 @OFF_OPTION
-@change_command
+@modifying_command
 def of_cluster(session: Session, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of the whole cluster.
 

@@ -37,7 +37,7 @@ from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 
-AGE_REFRESH_INTERVAL_S: Final = 1.0
+DATA_AGE_REDRAW_INTERVAL_S: Final = 1.0
 WIDE_LAYOUT_MIN_COLUMNS: Final = 120
 TALL_LAYOUT_MIN_LINES: Final = 30
 EXPLANATION_TYPES: Final[dict[ObjectKind, type[Value]]] = {
@@ -126,7 +126,7 @@ class TopApp(App[None]):
     def on_mount(self) -> None:
         """Start fetching the cluster's state in the background."""
         self.run_worker(self._feed.run())
-        self.set_interval(AGE_REFRESH_INTERVAL_S, self._show_title)
+        self.set_interval(DATA_AGE_REDRAW_INTERVAL_S, self._show_title)
 
     async def on_unmount(self) -> None:
         """Close the connection to the cluster."""

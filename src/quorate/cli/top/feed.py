@@ -27,9 +27,9 @@ from quorate.schema.previews import Forecast
 
 FRESHNESS_CHECK_INTERVAL_S: Final = 1.0
 RETRY_INTERVAL_S: Final = 0.5
-REFRESH_TIME_SHARE: Final = 0.25
+MAX_REFRESH_DUTY_CYCLE: Final = 0.25
 """Maximum fraction of a node's time that refreshes may use. In large clusters, one takes seconds."""
-FORECAST_TIME_SHARE: Final = 0.1
+MAX_FORECAST_DUTY_CYCLE: Final = 0.1
 FRESHNESS_CHECK_TIMEOUT_S: Final = 5.0
 
 
@@ -83,7 +83,7 @@ class ClusterFeed:
                 self.state, self.problems = await _read_everything(self._cluster), ()
                 self._is_new.set()
                 self._updated()
-                await asyncio.sleep((time.monotonic() - self.state.read_s) * (1 / REFRESH_TIME_SHARE - 1))
+                await asyncio.sleep((time.monotonic() - self.state.read_s) * (1 / MAX_REFRESH_DUTY_CYCLE - 1))
                 while not await _wait_for_event(self._changed, FRESHNESS_CHECK_INTERVAL_S) and await self._is_current():
                     self._updated()
             except (CallFailed, Refused) as failure:
@@ -108,7 +108,7 @@ class ClusterFeed:
             with contextlib.suppress(CallFailed, Refused):  # the other requests report the failure
                 self.forecast = await self._cluster.fetch(Forecast, "forecast", timeout_s=FORECAST_TIMEOUT_S)
                 self._updated()
-            await asyncio.sleep((time.monotonic() - began_s) * (1 / FORECAST_TIME_SHARE - 1))
+            await asyncio.sleep((time.monotonic() - began_s) * (1 / MAX_FORECAST_DUTY_CYCLE - 1))
 
     async def _watch_events(self) -> None:
         while True:

@@ -19,7 +19,7 @@ from quorate.output.cluster_summary import (
     ClusterSummary,
     failover_targets,
     groups_without_failover_target,
-    is_online_or_stopped,
+    is_online_if_desired,
     node_loss_forecasts,
 )
 from quorate.output.instances import location_text, runs_on
@@ -139,7 +139,7 @@ def _groups(summary: ClusterSummary, groups: Iterable[GroupView]) -> tuple[Row, 
 def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: list[str]) -> Row:
     changed_at = max((resource.changed_at for resource in group.resources), default="")
     sign = group_badge(group.state, group.desired_state, at_risk=bool(fatal), is_stale=summary.is_stale)
-    if not is_online_or_stopped(group):
+    if not is_online_if_desired(group):
         more = f"{group.owner} has no lease" if group.state == "suspended" else printable_text(_outage_reason(group))
         note = Cell(more, "$warning")
     elif group.desired_state == "offline":

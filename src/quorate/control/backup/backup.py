@@ -61,7 +61,7 @@ async def take_backup(
     return await in_thread(work)
 
 
-def audit_backup(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
+def build_backup_audit_entry(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Build a transaction that records in the audit log who took a backup, since backups are sensitive."""
     cluster = cluster_record(view).record
     change = Transaction((), (), ChangeResult(id=cluster.id, name=cluster.name))

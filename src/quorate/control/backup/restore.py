@@ -24,8 +24,8 @@ from quorate.control.backup.restore_plan import (
     find_differences,
     groups_left_offline,
     groups_to_stop,
-    next_batch,
-    removal_problems,
+    resource_deletion_problems,
+    select_restore_batch,
 )
 from quorate.control.backup.secrets import restore_secrets
 from quorate.control.cluster.properties import cluster_record
@@ -41,7 +41,7 @@ from quorate.control.execution.executor import (
     new_change_context,
     store_read_error,
 )
-from quorate.control.execution.lookup import guard_intent
+from quorate.control.execution.lookup import guard_desired_state
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.wait import until_group_offline as until_offline
 from quorate.control.execution.wait import wait_for
@@ -104,7 +104,7 @@ async def restore(
 
     found = current_differences(context.view)
     busy = groups_to_stop(context.view, found)
-    problems += _running_group_problems(busy, force=request.force) + removal_problems(context.view, found)
+    problems += _running_group_problems(busy, force=request.force) + resource_deletion_problems(context.view, found)
     problems += lost_label_problems(context.view, wanted, frozenset(group.id for group in busy))
     manifest = backup.manifest
     response = RestoreResult(
@@ -123,7 +123,7 @@ async def restore(
     ) -> Transaction[RestoreBatchResult]:
         left = current_differences(view)
         busy_now = groups_to_stop(view, left)
-        prevented = _running_group_problems(busy_now, force=False) + removal_problems(view, left)
+        prevented = _running_group_problems(busy_now, force=False) + resource_deletion_problems(view, left)
         prevented += lost_label_problems(view, wanted, frozenset())
         if prevented:
             raise Refused(prevented)
@@ -139,7 +139,7 @@ async def restore(
         await _take_offline(context, previous, author, reason or "restore of a backup")
         await _restore_checkpoint_files(context, wanted, same_cluster=same)
         for parts in range(MAX_RESTORE_BATCHES):
-            names = tuple(key for unit in next_batch(current_differences(context.view)) for key in unit.names)
+            names = tuple(key for unit in select_restore_batch(current_differences(context.view)) for key in unit.names)
             done = await execute_with_snapshot(context, names, command, new_change_context(context, author, reason))
             if not done.items:
                 offline = groups_left_offline(context.view, found)
@@ -269,7 +269,9 @@ async def _put(
     view, key = context.view, keys.checkpoint_key(spec.id, point.id)
     known, there = view.resources.get(spec.id), view.checkpoints.get((spec.id, point.id))
     specified = keys.SPEC_RESOURCE + spec.id
-    guards = guards_for_corrupt_records(view, (unchanged_guard(specified, known), guard_intent(view, spec.group)))
+    guards = guards_for_corrupt_records(
+        view, (unchanged_guard(specified, known), guard_desired_state(view, spec.group))
+    )
     slot: Literal["a", "b"] = "b" if there is not None and there.record.slot == "a" else "a"
     for number in range(state.chunks):
         chunk = wanted.chunks[keys.checkpoint_chunk_key(spec.id, point.id, state.slot, number)]

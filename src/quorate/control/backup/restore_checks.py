@@ -13,7 +13,7 @@ from typing import Final
 
 from quorate.control.backup.restore_contents import BackupContents
 from quorate.control.cluster.alert_receivers import receiver_problems
-from quorate.control.cluster.checks import check_problems
+from quorate.control.cluster.checks import node_check_problems
 from quorate.control.cluster.fault_domains import validate_parent_domain
 from quorate.control.cluster.fence_devices import device_problems
 from quorate.control.cluster.heartbeat_settings import timing_problems
@@ -25,7 +25,7 @@ from quorate.control.groups.dependencies import resource_cycle_problems
 from quorate.control.groups.group_sets import group_cycle_problems
 from quorate.control.groups.placement_warnings import time_zone_problems
 from quorate.control.groups.resource_definition import validate_resource_spec, with_type_requirements
-from quorate.core.housekeeping.backup_schedule import schedule_problems
+from quorate.core.housekeeping.backup_schedule import backup_schedule_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import node_domain_names
 from quorate.model import keys
@@ -107,7 +107,7 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
             CLUSTER_SCHEMA, wanted.cluster, CLUSTER_PROPERTIES
         )
         if not found:
-            found = [*timing_problems(wanted.cluster), *schedule_problems(wanted.cluster)]
+            found = [*timing_problems(wanted.cluster), *backup_schedule_problems(wanted.cluster)]
             found += time_zone_problems(wanted.cluster)
         yield from _with_location_prefix("cluster", found)
     for node in wanted.nodes:
@@ -147,7 +147,7 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
             f"alert_receiver/{receiver.name}", receiver_problems(receiver, receiver.secrets)
         )
     for check in wanted.checks.values():
-        yield from _with_location_prefix(f"check/{check.name}", check_problems(check))
+        yield from _with_location_prefix(f"check/{check.name}", node_check_problems(check))
     for count, (name, record) in enumerate(wanted.types.items(), start=1):
         yield from _with_location_prefix(f"resource_type/{name}", registration_problems(record, types, count))
     for resource in list(wanted.resources.values()):

@@ -37,7 +37,7 @@ from quorate.model.common_properties import NODE_SCHEMA
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Problem, error, suggest_name, warning
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.resources.database_jobs import BACKUP_WRITER_KEY
+from quorate.model.resources.database_jobs import BACKUP_WRITE_PERMISSION_KEY
 from quorate.model.resources.group_data import GroupData
 from quorate.model.resources.names import full_name
 from quorate.model.resources.node_overrides import map_override_nodes, override_node
@@ -225,7 +225,7 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
     elif key.startswith(keys.RESOURCE_DATA):
         stored = decode(value, GroupData, key)
         kept = {
-            name: one for name, one in stored.keys.items() if name != BACKUP_WRITER_KEY
+            name: one for name, one in stored.keys.items() if name != BACKUP_WRITE_PERMISSION_KEY
         }  # the original may still run
         wanted.values[key.removeprefix(keys.RESOURCE_DATA)] = replace(stored, keys=kept)
     elif key.startswith(keys.CHECKPOINT_DATA):

@@ -16,11 +16,11 @@ from typing import Final, Literal, TypeVar
 
 from quorate.control.backup.restore_contents import BackupContents
 from quorate.control.backup.restore_nodes import changed_node_specs
-from quorate.control.cluster.heartbeat_settings import timing_problems, with_profile_transition
+from quorate.control.cluster.heartbeat_settings import timing_problems, with_previous_timing_profile
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import ChangeContext, Transaction, delete, put, with_audit_record
 from quorate.control.execution.group_state import is_group_offline
-from quorate.control.execution.lookup import guard_group, guard_intent
+from quorate.control.execution.lookup import guard_desired_state, guard_group
 from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.groups.checkpoints import checkpoint_deletions, resource_data_deletions
 from quorate.control.groups.requirements import deletion_guards, deletion_problems
@@ -119,7 +119,7 @@ def groups_left_offline(view: ClusterView, found: list[RestoreChangeSet]) -> lis
     )
 
 
-def removal_problems(view: ClusterView, found: list[RestoreChangeSet]) -> list[Problem]:
+def resource_deletion_problems(view: ClusterView, found: list[RestoreChangeSet]) -> list[Problem]:
     """Return the problems that prevent the restore from deleting resources that are not in the backup.
 
     The commands that delete resources have the same rule (RS-07).
@@ -153,7 +153,7 @@ def build_restore_batch(
     detail: str,
 ) -> Transaction[RestoreBatchResult]:
     """Build the next transaction of a restore: as many change sets as fit, plus an audit record."""
-    taken = next_batch(found)
+    taken = select_restore_batch(found)
     guards = [guard for unit in taken for guard in unit.guards]
     writes = [write for unit in taken for write in unit.writes]
     for key, owner in ((key, owner) for unit in taken for key, owner in unit.names.items()):
@@ -176,7 +176,7 @@ def build_restore_batch(
     )
 
 
-def next_batch(found: list[RestoreChangeSet]) -> list[RestoreChangeSet]:
+def select_restore_batch(found: list[RestoreChangeSet]) -> list[RestoreChangeSet]:
     """Return the leading change sets that fit into one transaction: at least one, unless `found` is empty."""
     taken, writes, size = list[RestoreChangeSet](), 0, 0
     for unit in found:
@@ -229,7 +229,7 @@ def _group(
         unit.writes.append(put(keys.SPEC_GROUP + group, spec))
         unit.names[keys.name_index_key("group", spec.name)] = group
     renewed = GroupIntent(persistent_state=states[0], own_states=states[1], clear_failures=intent.clear_failures + 1)
-    unit.guards += [guard_group(view, group), guard_intent(view, group)]
+    unit.guards += [guard_group(view, group), guard_desired_state(view, group)]
     unit.writes.append(put(keys.INTENT_GROUP + group, renewed))
     return unit
 
@@ -263,7 +263,7 @@ def _delete_resource(view: ClusterView, spec: ResourceSpec, unit: RestoreChangeS
 def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: BackupContents) -> RestoreChangeSet:
     spec = view.groups[group].record
     unit = RestoreChangeSet([RestoreItem(action="removed", kind="group", name=spec.name)])
-    unit.guards += [guard_group(view, group), guard_intent(view, group)]
+    unit.guards += [guard_group(view, group), guard_desired_state(view, group)]
     unit.writes += [delete(keys.SPEC_GROUP + group), delete(keys.INTENT_GROUP + group)]
     unit.writes.append(delete(keys.GROUP_DATA + group))
     _free_name(unit, keys.name_index_key("group", spec.name), kept_names)
@@ -422,7 +422,7 @@ def _wanted_cluster(current: ClusterSpec, there: ClusterSpec, *, same_cluster: b
     keep their current values.
     """
     values = {definition.name: getattr(there, definition.name) for definition in CLUSTER_PROPERTIES}
-    return with_profile_transition(
+    return with_previous_timing_profile(
         current, replace(current, **values, name=there.name if same_cluster else current.name)
     )
 

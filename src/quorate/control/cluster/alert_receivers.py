@@ -25,7 +25,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error, unknown_value_error
 from quorate.control.execution.read_context import ReadContext, cache_freshness, format_rfc3339
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
-from quorate.core.alerts.cluster_alerts import MAX_DELIVERY_ATTEMPTS, covering_alerts
+from quorate.core.alerts.cluster_alerts import MAX_DELIVERY_ATTEMPTS, suppressing_alerts
 from quorate.core.membership.versions import functional_level_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -242,7 +242,7 @@ def list_alerts(context: ReadContext) -> AlertList:
 
 
 def _alert(view: ClusterView, alert: Alert, wall_s: float) -> AlertView:
-    carriers = (*covering_alerts(view, alert, wall_s), alert)
+    carriers = (*suppressing_alerts(view, alert, wall_s), alert)
     deliveries = {name: delivery for one in carriers for name, delivery in one.deliveries.items()}
     return AlertView(
         id=alert.id,

@@ -16,7 +16,7 @@ from quorate.control.execution.change import (
 from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error
 from quorate.control.execution.read_context import cache_freshness, format_rfc3339
-from quorate.core.eligibility.checks import check_report, groups_requiring_check
+from quorate.core.eligibility.checks import groups_requiring_check, node_check_report
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -32,15 +32,15 @@ MAX_CHECK_TARGETS: Final = 16
 MAX_SETTING_LENGTH: Final = 1000
 
 
-def check_settings_dict(check: CheckSpec | CheckSettings | CheckChange) -> dict[str, Any]:
+def node_check_settings(check: CheckSpec | CheckSettings | CheckChange) -> dict[str, Any]:
     """Return the settings of a node health check as a dict, without those that are None."""
     return {name: value for name in CheckSettings.__struct_fields__ if (value := getattr(check, name)) is not None}
 
 
 def create_check(view: ClusterView, request: NewCheck, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Create a node health check. All nodes run it, but it affects only groups that list it in `needs_checks`."""
-    spec = CheckSpec(name=request.name, **check_settings_dict(request))
-    problems = check_problems(spec)
+    spec = CheckSpec(name=request.name, **node_check_settings(request))
+    problems = node_check_problems(spec)
     if spec.name.casefold() in view.checks:
         problems.append(name_in_use_error("check", spec.name, "name"))
     elif len(view.checks) >= MAX_CHECKS:
@@ -52,7 +52,7 @@ def create_check(view: ClusterView, request: NewCheck, change_context: ChangeCon
     return with_audit(change, change_context, "create", "check")
 
 
-def check_problems(spec: CheckSpec) -> list[Problem]:
+def node_check_problems(spec: CheckSpec) -> list[Problem]:
     """Validate the name and settings of a node health check, and return the problems."""
     found = name_problems(spec.name, "name")
     if " " in spec.name:
@@ -86,8 +86,8 @@ def change_check(
 ) -> Transaction[ChangeResult]:
     """Change a node health check. Nodes discard their previous results, which by itself moves no group."""
     spec = find_check(view, name)
-    changed = replace(spec, **check_settings_dict(request))
-    if problems := check_problems(changed):
+    changed = replace(spec, **node_check_settings(request))
+    if problems := node_check_problems(changed):
         raise Refused(problems)
     result = ChangeResult(id=spec.name, name=spec.name, changed=changed != spec)
     if changed == spec:
@@ -129,12 +129,12 @@ def show_check(context: Context, name: str) -> CheckView:
     view, spec = context.view, find_check(context.view, name)
     nodes = tuple(_result(view, name, node) for node in sorted(view.nodes))
     return CheckView(
-        name=spec.name, groups=groups_requiring_check(view, name), nodes=nodes, **check_settings_dict(spec)
+        name=spec.name, groups=groups_requiring_check(view, name), nodes=nodes, **node_check_settings(spec)
     )
 
 
 def _result(view: ClusterView, check: str, node: int) -> NodeCheckResult:
-    known, name = check_report(view, check, node), node_name(view, node)
+    known, name = node_check_report(view, check, node), node_name(view, node)
     if known is None:
         return NodeCheckResult(node=name, state="unknown")
     return NodeCheckResult(

@@ -29,8 +29,8 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.fencing import (
+    AGENTS_WITHOUT_POWER_OFF,
     FENCE_SETTING_RANGES,
-    NON_POWER_AGENTS,
     PACEMAKER_ONLY_AGENTS,
     RESERVED_AGENT_PARAMETERS,
     FenceDevice,
@@ -100,7 +100,7 @@ def device_problems(request: NewFenceDevice | FenceDevice) -> list[Problem]:
     problems = name_problems(request.name, "name")
     if not is_fence_agent_name(request.agent):
         problems.append(error("fence_agent_form", where="agent", agent=quote_name(request.agent)))
-    elif request.agent in PACEMAKER_ONLY_AGENTS | NON_POWER_AGENTS:
+    elif request.agent in PACEMAKER_ONLY_AGENTS | AGENTS_WITHOUT_POWER_OFF:
         problems.append(error("fence_agent_no_proof", where="agent", agent=request.agent))
     for name, plug in request.plugs.items():
         if not plug or not _one_line(plug):

@@ -47,7 +47,7 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
     return found
 
 
-def with_profile_transition(previous: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
+def with_previous_timing_profile(previous: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
     """Return the `changed` cluster spec. If the timing profile changes, keep the old one in `settled_profile`.
 
     `settled_profile` is the profile that etcd still runs with. Only clusters from older releases lack this value.

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from quorate.control.cluster.core_group import change_cluster_address, update_dns_names
-from quorate.control.cluster.heartbeat_settings import failover_time_warnings, timing_problems, with_profile_transition
+from quorate.control.cluster.heartbeat_settings import (
+    failover_time_warnings,
+    timing_problems,
+    with_previous_timing_profile,
+)
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.names import name_problems
 from quorate.control.groups.placement_warnings import cluster_placement_warnings, time_zone_problems
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.housekeeping.backup_schedule import schedule_problems
+from quorate.core.housekeeping.backup_schedule import backup_schedule_problems
 from quorate.core.membership.expulsion_limit import expulsion_budget
 from quorate.core.membership.versions import functional_level, software_of
 from quorate.core.view.cluster_view import ClusterView
@@ -40,8 +44,10 @@ def change_cluster(
     if has_errors(problems):
         raise Refused(problems)
     address = values.pop(CLUSTER_ADDRESS_PROPERTY.name, None)
-    changed = with_profile_transition(known.record, replace(known.record, **to_record_fields(CLUSTER_SCHEMA, values)))
-    problems = timing_problems(changed) + schedule_problems(changed) + time_zone_problems(changed)
+    changed = with_previous_timing_profile(
+        known.record, replace(known.record, **to_record_fields(CLUSTER_SCHEMA, values))
+    )
+    problems = timing_problems(changed) + backup_schedule_problems(changed) + time_zone_problems(changed)
     if problems:
         raise Refused(problems)
     combined, warnings, operation = TransactionBuilder(view), cluster_placement_warnings(view, changed), ""

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.control.cluster import networks
 from quorate.control.cluster import properties as cluster
-from quorate.control.configuration.commands import ApplyCommandRunner, ApplyInput
+from quorate.control.configuration.commands import ApplyCommandRunner, ApplyConfigInput
 from quorate.control.configuration.deletions import prune_unlisted_objects
 from quorate.control.configuration.export import desired_state
 from quorate.control.configuration.groups import (
@@ -46,7 +46,7 @@ MAX_OBJECTS_IN_AUDIT_DETAIL: Final = 50
 
 
 def apply_configuration(
-    view: ClusterView, given: ApplyInput, change_context: ChangeContext
+    view: ClusterView, given: ApplyConfigInput, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Build the transaction that makes the cluster match the file.
 
@@ -85,7 +85,7 @@ def compare_configuration(
     view: ClusterView, wanted: Configuration, change_context: ChangeContext
 ) -> tuple[tuple[ObjectChange, ...], tuple[Problem, ...]]:
     """Dry-run a configuration file: return the changes it would make, and the problems that would prevent them."""
-    commands = _run_commands(view, ApplyInput(wanted), replace(change_context, preview=True))
+    commands = _run_commands(view, ApplyConfigInput(wanted), replace(change_context, preview=True))
     found = {one.key: one for one in _changed_objects(view, commands.combined)}
     for key in commands.undeletable:
         removed = diff_object(view, key, cached_spec_dict(view, key), None)
@@ -113,7 +113,7 @@ def validate_resource_properties(
     return found
 
 
-def _run_commands(view: ClusterView, given: ApplyInput, change_context: ChangeContext) -> ApplyCommandRunner:
+def _run_commands(view: ClusterView, given: ApplyConfigInput, change_context: ChangeContext) -> ApplyCommandRunner:
     """Run the commands that apply the file. Objects are created first and deleted last, so references resolve."""
     commands = ApplyCommandRunner(view, given, change_context)
     _check_duplicate_names(commands)

@@ -35,7 +35,7 @@ MANAGED_BY_LABEL: Final = "managed_by"
 IGNORE_AGENT_OPTION: Final = "--ignore-agent"
 
 
-class ApplyInput(LocalValue):
+class ApplyConfigInput(LocalValue):
     """The input of `quorate apply`: the parsed configuration file, its secrets, and preflight results."""
 
     wanted: Configuration
@@ -54,7 +54,7 @@ class ApplyInput(LocalValue):
 class ApplyCommandRunner:
     """Runs the commands for a configuration file, and collects their writes, problems and warnings."""
 
-    def __init__(self, view: ClusterView, given: ApplyInput, change_context: ChangeContext) -> None:
+    def __init__(self, view: ClusterView, given: ApplyConfigInput, change_context: ChangeContext) -> None:
         self.combined = TransactionBuilder(view)
         self.given = given
         self.types = change_context.types

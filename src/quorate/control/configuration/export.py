@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 from typing import Protocol, TypeVar
 
 from quorate.control.cluster import alert_receivers
-from quorate.control.cluster.checks import check_settings_dict
+from quorate.control.cluster.checks import node_check_settings
 from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import SecretHolder, command_to_set_secret
@@ -88,7 +88,7 @@ def export_configuration(
         if label is None or spec.managed_by == label
     }
     checks = {
-        spec.name: CheckSettings(**check_settings_dict(spec))
+        spec.name: CheckSettings(**node_check_settings(spec))
         for spec in _sorted(view.checks.values())
         if label is None or spec.managed_by == label
     }

@@ -36,7 +36,7 @@ def apply_checks(commands: ApplyCommandRunner) -> None:
         label = commands.with_managed_by(
             path, "check", {MANAGED_BY_LABEL: entry.managed_by}, known.record if known is not None else None
         )
-        settings = checks.check_settings_dict(entry) | {MANAGED_BY_LABEL: label.get(MANAGED_BY_LABEL, "")}
+        settings = checks.node_check_settings(entry) | {MANAGED_BY_LABEL: label.get(MANAGED_BY_LABEL, "")}
         if known is None:
             commands.create(name, path, checks.create_check, NewCheck(name=name, **settings))
         else:

@@ -24,7 +24,7 @@ from quorate.model.resources.clones import strip_instance_suffix
 from quorate.schema.events import Event, StoreChange
 
 EVENT_BUFFER_SIZE: Final = 2_000
-CHANGE_HISTORY_SIZE: Final = 200
+STORE_UPDATE_BUFFER_SIZE: Final = 200
 _IGNORED_PREFIXES: Final = (
     keys.AUDIT,
     keys.CHANGE_VALUES,
@@ -125,7 +125,7 @@ class EventContext(Context, Protocol):
 class _GroupChangeTracker:
     def __init__(self) -> None:
         self._last = StoreChange(generation=0, revision=0, others=True)
-        self._kept: deque[tuple[int, StoreChange]] = deque(maxlen=CHANGE_HISTORY_SIZE)
+        self._kept: deque[tuple[int, StoreChange]] = deque(maxlen=STORE_UPDATE_BUFFER_SIZE)
 
     def record(self, number: int, view: ClusterView, changed: Iterable[str] | None) -> None:
         """Record the groups affected by store update `number`. `changed` lists its keys, or is None if unknown."""
@@ -147,7 +147,7 @@ class _GroupChangeTracker:
     def since(self, number: int) -> StoreChange:
         """Return one merged summary of all store updates after update `number`."""
         found = [change for at, change in self._kept if at > number]
-        is_complete = len(self._kept) < CHANGE_HISTORY_SIZE or self._kept[0][0] <= number + 1
+        is_complete = len(self._kept) < STORE_UPDATE_BUFFER_SIZE or self._kept[0][0] <= number + 1
         return StoreChange(
             generation=self._last.generation,
             revision=self._last.revision,

@@ -98,7 +98,7 @@ class ChangeOutcomeUnknown(Exception):
         self.problems = refused.problems
 
 
-class DryRunResult(Exception):
+class DryRunFinished(Exception):
     """Raised instead of committing a change if the caller requested a dry run.
 
     `changed_view` is the cluster state as it would be after the change. `has_changes` is False if the command would
@@ -119,7 +119,7 @@ def changed_view(view: ClusterView, change: Transaction[A]) -> ClusterView:
     )
 
 
-def with_spec_order_guard(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
+def with_config_unchanged_guard(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
     """Serialize configuration changes: make the transaction fail if any spec has changed since `view`.
 
     This is needed because rules such as "no two databases share a directory" span objects that the transaction does not
@@ -153,7 +153,7 @@ def new_change_context(
 async def execute(context: Context, command: Command[A], change_context: ChangeContext) -> A:
     """Run a command, commit its transaction, and return its result.
 
-    Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. Raises DryRunResult if the `ChangeContext` requests a
+    Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. Raises DryRunFinished if the `ChangeContext` requests a
     preview.
     """
     return (await commit_command(context, command, change_context)).result
@@ -189,7 +189,7 @@ async def _execute(
         change = command(context.view, snapshot, change_context)
         if problems := clone_problems(context.view, change.writes, change_context.types):
             raise Refused(problems)
-        return with_spec_order_guard(context.view, _with_plaintext_warnings(context.view, change))
+        return with_config_unchanged_guard(context.view, _with_plaintext_warnings(context.view, change))
 
     for _ in range(MAX_COMMIT_ATTEMPTS):
         if read_keys:
@@ -197,7 +197,7 @@ async def _execute(
             await wait_for_cache(context, snapshot.position.revision)
         change = await retry_with_types_loaded(change_context.types, decide)
         if change_context.preview:
-            raise DryRunResult(change.result, changed_view(context.view, change), has_changes=bool(change.writes))
+            raise DryRunFinished(change.result, changed_view(context.view, change), has_changes=bool(change.writes))
         if not change.writes:
             revision = context.view.position.revision
             if not is_current:

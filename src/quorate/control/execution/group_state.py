@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Container
 
-from quorate.core.failover.clones import may_be_active
+from quorate.core.failover.clones import instance_may_be_active
 from quorate.core.failover.initial_data import CREATING_DATA_MESSAGE, is_creating_initial_data
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.view.cluster_view import ClusterView
@@ -29,7 +29,7 @@ from quorate.model.resources.workload import (
 _STATES_BY_ACTIVITY = ("unable_to_stop", "online", "starting", "stopping", "failed", "cannot_anywhere", "cannot_here")
 
 
-def representative_resource(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
+def resource_instance_to_show(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
     """Return the resource whose status is displayed for `resource`. Usually that is `resource` itself.
 
     In a cloned group, it is one of the resource's per-node instances, chosen by state: for example, online before
@@ -37,7 +37,7 @@ def representative_resource(view: ClusterView, resource: ResourceSpec) -> Resour
     """
     nodes = sorted(view.instances.get(resource.group, ()))
     instances = [known.record for node in nodes if (known := view.resources.get(instance_id(resource.id, node)))]
-    living = [one for one in instances if may_be_active(view, view.assignments[one.group].record)]
+    living = [one for one in instances if instance_may_be_active(view, view.assignments[one.group].record)]
     states = {one.id: resource_status(view, one).state for one in living}
     return next((one for state in _STATES_BY_ACTIVITY for one in living if states[one.id] == state), resource)
 
@@ -53,7 +53,7 @@ def resource_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus
 
     If the owner has not reported since it last joined the cluster, the resource is offline (design §4 rule 14).
     """
-    resource = representative_resource(view, resource) if view.instances.get(resource.group) else resource
+    resource = resource_instance_to_show(view, resource) if view.instances.get(resource.group) else resource
     status = last_group_status(view, resource.group)
     known = status.resources.get(resource.id) if status is not None else None
     return known or ResourceStatus(state="offline")
@@ -72,14 +72,14 @@ def last_group_status(view: ClusterView, group: str) -> GroupStatus | None:
     return known.record
 
 
-def is_intent_acknowledged(view: ClusterView, group: str) -> bool:
+def is_desired_state_seen(view: ClusterView, group: str) -> bool:
     """Return True if the group's owner node has seen the latest desired state, or if there is no live owner.
 
     Until then, the owner's reports are outdated. For example, a group that was started and immediately stopped could
     look offline while it is still starting.
     """
     if instances := view.instances.get(group):
-        return all(is_intent_acknowledged(view, instance) for instance in instances.values())
+        return all(is_desired_state_seen(view, instance) for instance in instances.values())
     intent, assignment = view.intents.get(group), assignment_of(view, group)
     if intent is None or assignment is None:
         return True
@@ -95,7 +95,7 @@ def display_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
 
     This is the owner node's last report. If that node has since failed or lost its lease, it is offline or failed.
     """
-    resource = representative_resource(view, resource) if view.instances.get(resource.group) else resource
+    resource = resource_instance_to_show(view, resource) if view.instances.get(resource.group) else resource
     assignment = assignment_of(view, resource.group)
     owner = view.authority.members.get(assignment.owner) if assignment is not None else None
     if assignment is None or owner is None:
@@ -165,7 +165,7 @@ def is_group_offline(view: ClusterView, group: str) -> bool:
     intent = view.intent(group)
     wanted = is_desired_online(intent)
     quiet = all(resource_status(view, resource).state in STOPPED_STATES for resource in members.values())
-    return not wanted and quiet and is_intent_acknowledged(view, group) and not view.instances.get(group)
+    return not wanted and quiet and is_desired_state_seen(view, group) and not view.instances.get(group)
 
 
 def is_in_desired_state(view: ClusterView, group: str) -> bool:
@@ -175,7 +175,7 @@ def is_in_desired_state(view: ClusterView, group: str) -> bool:
     """
     intent = view.intent(group)
     assignment = assignment_of(view, group)
-    if intent.move is not None or assignment is None or assignment.is_moving or not is_intent_acknowledged(view, group):
+    if intent.move is not None or assignment is None or assignment.is_moving or not is_desired_state_seen(view, group):
         return False
     status = view.group_status(assignment)
     if status is None:

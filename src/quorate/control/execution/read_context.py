@@ -108,7 +108,7 @@ class FrozenReadContext(LocalValue):
         return self._processes
 
 
-def not_formed_error(context: ReadContext) -> Refused:
+def cluster_not_formed_error(context: ReadContext) -> Refused:
     """Return the error that queries raise if this node has not read the cluster's record from the store yet.
 
     The error includes any problems that etcd reports.

@@ -12,7 +12,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.resource_types import TypeNotLoaded
 from quorate.control.execution.wait import WaitCondition, WaitOutcome, wait_for
-from quorate.core.explain.health_check import check_result, check_warnings
+from quorate.core.explain.health_check import health_check_result, health_check_warnings
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem
 from quorate.model.resources.workload import ResourceSpec
@@ -76,7 +76,7 @@ async def wait_for_new_health_checks(
     def are_tried(view: ClusterView) -> WaitOutcome:
         for spec in _members(view, changed):
             status = resource_status(view, spec)
-            result = check_result(spec, status)
+            result = health_check_result(spec, status)
             is_tried = result is not None and (status.check_is_proven or not until_passed)
             if spec.health_check and status.state == "online" and not is_tried:
                 return "pending"
@@ -84,7 +84,11 @@ async def wait_for_new_health_checks(
 
     await wait_for(context, are_tried, min(timeout_s, FIRST_HEALTH_CHECK_WAIT_S))
     view = context.view
-    return [one for spec in _members(view, changed) for one in check_warnings(view, spec, resource_status(view, spec))]
+    return [
+        one
+        for spec in _members(view, changed)
+        for one in health_check_warnings(view, spec, resource_status(view, spec))
+    ]
 
 
 def _members(view: ClusterView, group_or_resource: str) -> Iterable[ResourceSpec]:

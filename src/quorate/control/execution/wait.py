@@ -12,27 +12,27 @@ from typing import Literal
 from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import (
     assignment_of,
+    is_desired_state_seen,
     is_failure_ignored,
     is_group_offline,
     is_in_desired_state,
-    is_intent_acknowledged,
     resource_status,
 )
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.failover.clones import instance_stop_blocker
 from quorate.core.failover.decide import decide_group
-from quorate.core.failover.failover_limits import failover_limit, uncleared_failovers
+from quorate.core.failover.failover_limits import failover_limit, failovers_since_reset
 from quorate.core.failover.initial_data import has_initial_data_failed, initial_data_wait_reason
 from quorate.core.membership.eviction_steps import unmovable_groups, vote_removal_obstacle
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.light_witness_view import is_record_converged
+from quorate.core.quorum.light_witness_view import is_witness_record_converged
 from quorate.core.quorum.votes import MAX_VOTERS, NodeVote, VoteState, may_vote
 from quorate.core.view.clones import dependent_group_names, healthy_instance_nodes, instance_health, is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.quorum.configuration import QUORUM_RESOURCE_MODELS
+from quorate.model.quorum.configuration import MODELS_WITH_QUORUM_RESOURCE
 from quorate.model.resources.clones import instance_node, strip_instance_suffix
 from quorate.model.resources.workload import (
     CORE_ADDRESS_RESOURCE_ID,
@@ -114,7 +114,7 @@ def _clone_start_outcome(view: ClusterView, group: str) -> WaitOutcome:
     spec = view.groups[strip_instance_suffix(group)].record
     decided = decide_group(PlacementState(view), spec, DecisionTime(0.0))
     instances = [group] if is_clone_instance(group) else view.assigned_ids(group)
-    if decided.decisions or spec.id in view.assignments or not is_intent_acknowledged(view, spec.id):
+    if decided.decisions or spec.id in view.assignments or not is_desired_state_seen(view, spec.id):
         return "pending"
     found = {instance_health(view, instance) for instance in instances}
     if "starts" in found or any(why.code == "copy_starts" for why in decided.waits):
@@ -123,7 +123,7 @@ def _clone_start_outcome(view: ClusterView, group: str) -> WaitOutcome:
     return "done" if is_enough or ("works" in found and "failed" not in found) else "failed"
 
 
-def until_core_group_online(restart: str) -> WaitCondition:
+def until_cluster_ip_online(restart: str) -> WaitCondition:
     """Return a wait condition that is met when the cluster's virtual IP is online.
 
     If the IP address was changed, `restart` is the id of the request to restart its resource. Otherwise it is "".
@@ -165,7 +165,7 @@ def until_group_offline(group: str) -> WaitCondition:
             _cannot_leave(view, one) for one in groups_owned_by(view, instance_node(group)) if _needs(view, one, group)
         ):
             return "failed"
-        return "failed" if is_intent_acknowledged(view, group) and _is_stop_blocked(view, group) else "pending"
+        return "failed" if is_desired_state_seen(view, group) and _is_stop_blocked(view, group) else "pending"
 
     return check
 
@@ -202,7 +202,7 @@ def until_resource_online(resource: str) -> WaitCondition:
         known = view.resources.get(resource)
         if known is None:
             return "failed"
-        if not is_intent_acknowledged(view, known.record.group):
+        if not is_desired_state_seen(view, known.record.group):
             return "pending"
         if resource_status(view, known.record).state == "online":
             return "done"
@@ -223,7 +223,7 @@ def until_resource_offline(resource: str) -> WaitCondition:
         if known is None:
             return "done"
         quiet = resource_status(view, known.record).state in STOPPED_STATES
-        return "done" if quiet and is_intent_acknowledged(view, known.record.group) else "pending"
+        return "done" if quiet and is_desired_state_seen(view, known.record.group) else "pending"
 
     return check
 
@@ -255,7 +255,7 @@ def until_resource_maintenance(resource: str, *, on: bool) -> WaitCondition:
 
     def check(view: ClusterView) -> WaitOutcome:
         known = view.resources.get(resource)
-        if known is None or not is_intent_acknowledged(view, known.record.group):
+        if known is None or not is_desired_state_seen(view, known.record.group):
             return "failed" if known is None else "pending"
         status = resource_status(view, known.record)
         if status.flags.maintained == on:
@@ -362,7 +362,7 @@ def _has_failed_permanently(view: ClusterView, group: str) -> bool:
     assignment = assignment_of(view, group)
     if assignment is None or assignment.is_moving or group not in view.groups:
         return False
-    if not is_intent_acknowledged(view, group):
+    if not is_desired_state_seen(view, group):
         return False  # the owner has not seen the latest request yet, so the failure is older
     if (why := initial_data_wait_reason(view, assignment)) is not None and why.code == "data_on_several_nodes":
         return True  # only an administrator can choose between them
@@ -372,7 +372,7 @@ def _has_failed_permanently(view: ClusterView, group: str) -> bool:
     if status is None:
         return False
     if status.gives_up is not None:
-        is_at_limit = len(uncleared_failovers(view, assignment)) >= failover_limit(view, view.groups[group].record)
+        is_at_limit = len(failovers_since_reset(view, assignment)) >= failover_limit(view, view.groups[group].record)
         return is_at_limit or len(view.authority.up()) < 2
     members = view.resources_of.get(group, {}).values()
     intent = view.intent(group)
@@ -397,7 +397,7 @@ def _nodes_to_wait_for(view: ClusterView) -> dict[int, Versioned[NodeSpec]]:
 def are_votes_settled(view: ClusterView) -> bool:
     """Return True if the quorum votes match the quorum settings as far as possible, and no change is pending."""
     spec = view.quorum_spec
-    wanted = spec.model in QUORUM_RESOURCE_MODELS
+    wanted = spec.model in MODELS_WITH_QUORUM_RESOURCE
     up = view.authority.up()
     votes = {
         node: NodeVote(bool(known.record.votes), known.record.vote_pending, known.record.weight, node in up)
@@ -409,7 +409,9 @@ def are_votes_settled(view: ClusterView) -> bool:
     nodes = all(
         known.record.votes == int(may_vote(node, vote_state)) for node, known in _nodes_to_wait_for(view).items()
     )
-    return not view.authority.pending_voters and wanted == bool(spec.votes) and nodes and is_record_converged(view)
+    return (
+        not view.authority.pending_voters and wanted == bool(spec.votes) and nodes and is_witness_record_converged(view)
+    )
 
 
 def until_quorum_settled() -> WaitCondition:

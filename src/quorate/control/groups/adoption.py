@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
 from quorate.control.execution.group_state import assignment_of, is_group_offline
-from quorate.control.execution.lookup import find_group, find_node, find_or_refuse, guard_intent
+from quorate.control.execution.lookup import find_group, find_node, find_or_refuse, guard_desired_state
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.fencing.required_proof import unfenced_primaries
 from quorate.core.placement.filters import requirements_of, violated_constraint
 from quorate.core.placement.replicas import durability_policy_of
 from quorate.core.placement.state import PlacementState, node_obstacle
-from quorate.core.replication.adoption import adoption_number, data_identity, with_adoption
+from quorate.core.replication.adoption import authoritative_data_number, data_identity, with_authoritative_data
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
@@ -19,7 +19,7 @@ from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import unchanged_guard
 from quorate.model.resources.database_jobs import POSTGRESQL_TYPE
-from quorate.model.resources.replication import DataAdoption, ReplicationRecord
+from quorate.model.resources.replication import AuthoritativeDataChoice, ReplicationRecord
 from quorate.model.resources.workload import Reason, ResourceSpec, is_desired_online
 from quorate.schema.groups import AdoptionRequest
 
@@ -33,7 +33,7 @@ def database_resource_of(view: ClusterView, name: str) -> ResourceSpec:
     return spec
 
 
-def data_lineage(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
+def data_id_and_generation(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
     """Return the identifier of a replicated resource's data set, and the highest generation of any replica.
 
     Return ("", 0) if the resource has no replication record.
@@ -42,7 +42,9 @@ def data_lineage(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
         return "", 0
     record, statuses = known.record, (one.record for one in view.replicas.get(spec.id, {}).values())
     reached = (status.highest[0] for status in statuses if status.highest and status.data == record.data)
-    data = record.data.removesuffix(data_identity("", adoption_number(record.data))) or next(iter(record.given_up), "")
+    data = record.data.removesuffix(data_identity("", authoritative_data_number(record.data))) or next(
+        iter(record.given_up), ""
+    )
     return data, max(reached, default=record.generation)
 
 
@@ -66,12 +68,14 @@ def adopt_data(
         raise Refused(problems)
     known, place = view.replication.get(spec.id), keys.REPLICATION + spec.id
     statuses = (one.record for one in view.replicas.get(spec.id, {}).values())
-    wanted = DataAdoption(node=node.node, directory=request.directory)
-    record = with_adoption(known.record if known is not None else ReplicationRecord(), wanted, view.nodes, statuses)
+    wanted = AuthoritativeDataChoice(node=node.node, directory=request.directory)
+    record = with_authoritative_data(
+        known.record if known is not None else ReplicationRecord(), wanted, view.nodes, statuses
+    )
     guards = (
         unchanged_guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]),
         unchanged_guard(keys.ASSIGNMENT + group.id, view.assignments.get(group.id)),
-        guard_intent(view, group.id),
+        guard_desired_state(view, group.id),
         unchanged_guard(place, known),
     )
     change = Transaction(guards, (put(place, record),), ChangeResult(id=group.id, name=group.name))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
-from quorate.control.execution.lookup import guard_group, guard_intent
+from quorate.control.execution.lookup import guard_desired_state, guard_group
 from quorate.core.explain.remedies import steps_to_make_nodes_eligible
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
@@ -64,7 +64,7 @@ def stop_instance(
 def _change(
     view: ClusterView, group: GroupSpec, instance: str, intent: GroupIntent, context: ChangeContext, verb: str
 ) -> Transaction[ChangeResult]:
-    guards = (guard_group(view, group.id), guard_intent(view, group.id))
+    guards = (guard_group(view, group.id), guard_desired_state(view, group.id))
     change = Transaction(
         guards, (put(keys.INTENT_GROUP + group.id, intent),), ChangeResult(id=instance, name=view.group_name(instance))
     )

@@ -11,7 +11,7 @@ from uuid import UUID, uuid5
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
 from quorate.control.execution.combine import TransactionBuilder
-from quorate.control.execution.lookup import find_group, find_resource, guard_intent
+from quorate.control.execution.lookup import find_group, find_resource, guard_desired_state
 from quorate.control.execution.per_node_properties import with_canonical_node_names, with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import decrypt_resource_secrets
@@ -25,7 +25,7 @@ from quorate.model.common_properties import RESOURCE_PROPERTIES, to_property_val
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.dependency import format_dependency, referenced_resources
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import parse_private_properties
+from quorate.model.resources.resource_type import parse_type_properties
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.resources import CopyRequest, NewCheckpoint, NewResource
 
@@ -99,7 +99,7 @@ def _with_canonical_names(
     types: TypeCatalogue, spec: ResourceSpec, given: dict[str, PropertyValue]
 ) -> dict[str, PropertyValue]:
     manifest = types.find(spec.type)
-    given = parse_private_properties(manifest, given) if manifest is not None else given
+    given = parse_type_properties(manifest, given) if manifest is not None else given
     return {manifest.key_of(name) if manifest is not None else name: value for name, value in given.items()}
 
 
@@ -155,5 +155,5 @@ def _keep_offline(combined: TransactionBuilder, view: ClusterView, target: str, 
     if intent.persistent_state:
         states = {**intent.own_states, **dict.fromkeys(made, False)}
         written = put(keys.INTENT_GROUP + target, replace(intent, own_states=states))
-        guards = (guard_intent(view, target),)
+        guards = (guard_desired_state(view, target),)
         combined.add(Transaction(guards, (written,), ChangeResult(id=target, name="")))

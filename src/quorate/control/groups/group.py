@@ -22,8 +22,8 @@ from quorate.control.execution.lookup import (
     find_group,
     find_nodes,
     find_or_refuse,
+    guard_desired_state,
     guard_group,
-    guard_intent,
     parse_instance_name,
 )
 from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error, update_name_index
@@ -48,7 +48,7 @@ from quorate.core.placement.filters import (
     requirements_of,
     violated_constraint,
 )
-from quorate.core.placement.state import EVACUATION_CODES, PlacementState
+from quorate.core.placement.state import EVACUATION_REASON_CODES, PlacementState
 from quorate.core.view.clones import healthy_instance_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name
@@ -59,14 +59,14 @@ from quorate.model.problems import Problem, Refused, deprecation_warnings, error
 from quorate.model.records import Guard, Put, unchanged_guard
 from quorate.model.resources.clones import instance_id, strip_instance_suffix
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.replication import AcceptedLoss
+from quorate.model.resources.replication import DataLossApproval
 from quorate.model.resources.workload import GroupMoveRequest, GroupSpec, Reason, is_desired_online
 from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.groups import NewGroup
 
-IGNORED_OWNER_REASON_CODES: Final = EVACUATION_CODES | CLONE_INSTANCE_REASON_CODES | {"node_in_maintenance"}
-"""Codes of placement obstacles that do not make `owner_problems` refuse to start a group.
+START_ANYWAY_REASON_CODES: Final = EVACUATION_REASON_CODES | CLONE_INSTANCE_REASON_CODES | {"node_in_maintenance"}
+"""Codes of placement obstacles that do not make `start_on_owner_problems` refuse to start a group.
 
 A node that is down or stopping loses the group anyway, `maintenance_problems` reports maintenance, and a group waits
 for a clone instance that it needs."""
@@ -177,7 +177,7 @@ def delete_group(
     deleted_keys.append(keys.GROUP_DATA + spec.id)
     for resource in members.values():
         deleted_keys.append(keys.SPEC_RESOURCE + resource.id)
-    guards = [guard_group(view, spec.id), guard_intent(view, spec.id)]
+    guards = [guard_group(view, spec.id), guard_desired_state(view, spec.id)]
     guards += deletion_guards(view, members.values())
     known = view.assignments.get(spec.id)
     if known is not None:
@@ -220,7 +220,7 @@ def start_group(
     instance = parse_instance_name(view, name)
     spec = instance[0] if instance is not None else find_or_refuse(find_group, view, name)
     move = _move_to_other_node(view, spec, change_context) if on_current_owner else None
-    problems = owner_problems(view, spec) if on_current_owner and move is None else []
+    problems = start_on_owner_problems(view, spec) if on_current_owner and move is None else []
     problems += maintenance_problems(view, spec, change_context.at_s)
     for resource in view.resources_of.get(spec.id, {}).values():
         problems += resource_start_problems(view, resource, change_context.types)
@@ -286,13 +286,13 @@ def _owner_violation(view: ClusterView, spec: GroupSpec, owner: int) -> Reason |
     )
 
 
-def owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
+def start_on_owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
     """Return a problem if a placement rule forbids starting the group on its current owner (behaviours 03 §6.1)."""
     assignment = assignment_of(view, spec.id)
     if assignment is None or assignment.phase == "hold":
         return []  # a group on hold goes to the first node that can take it
     found = _owner_violation(view, spec, assignment.owner)
-    if found is None or found.code in IGNORED_OWNER_REASON_CODES:
+    if found is None or found.code in START_ANYWAY_REASON_CODES:
         return []
     node, reason = node_name(view, assignment.owner), format_reason(view, found)
     return [error("owner_cannot", where="group", group=spec.name, node=node, reason=reason)]
@@ -366,7 +366,7 @@ def rename_group(
 
 def _accepted_loss(
     view: ClusterView, spec: GroupSpec, change_context: ChangeContext, problems: list[Problem]
-) -> AcceptedLoss | None:
+) -> DataLossApproval | None:
     """Return a record of the user's consent to start without the missing replicas and lose data (decision 0202).
 
     The consent covers only the current primary election. Reasons to refuse it are appended to `problems`.
@@ -382,4 +382,4 @@ def _accepted_loss(
     for needed in unfenced_primaries(view, spec.id):
         node = node_name(view, needed.node)
         problems.append(error("previous_primary_may_run", where="group", group=spec.name, node=node))
-    return AcceptedLoss(number=known.record.number, author=change_context.author, reason=change_context.reason)
+    return DataLossApproval(number=known.record.number, author=change_context.author, reason=change_context.reason)

@@ -7,8 +7,8 @@ must be offline, because the move would otherwise stop them.
 from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
-from quorate.control.execution.group_state import assignment_of, is_intent_acknowledged, resource_status
-from quorate.control.execution.lookup import find_group, find_resource, guard_group, guard_intent
+from quorate.control.execution.group_state import assignment_of, is_desired_state_seen, resource_status
+from quorate.control.execution.lookup import find_group, find_resource, guard_desired_state, guard_group
 from quorate.control.execution.names import name_in_use_error
 from quorate.control.groups.requirements import singleton_problems
 from quorate.control.groups.resource_maintenance import maintenance_except
@@ -81,7 +81,7 @@ def move_to_group(
         writes.append(put(keys.INTENT_GROUP + target.id, replace(target_intent, own_states=states)))
     guards = [unchanged_guard(keys.SPEC_RESOURCE + member.id, view.resources[member.id]) for member in moving]
     for group in (source, target):
-        guards += [guard_group(view, group.id), guard_intent(view, group.id), *_owner_guards(view, group.id)]
+        guards += [guard_group(view, group.id), guard_desired_state(view, group.id), *_owner_guards(view, group.id)]
     names = ", ".join(member.name for member in moving)
     done = ChangeResult(id=spec.id, name=view.resource_name(replace(spec, group=target.id)))
     change = Transaction(tuple({one.key: one for one in guards}.values()), tuple(writes), done)
@@ -125,7 +125,7 @@ def _not_offline_problems(view: ClusterView, member: ResourceSpec) -> list[Probl
     if (
         not should_be_online(member, view.intent(member.group))
         and state in STOPPED_STATES
-        and is_intent_acknowledged(view, member.group)
+        and is_desired_state_seen(view, member.group)
     ):
         return []
     wanted = "online" if should_be_online(member, view.intent(member.group)) else "offline"

@@ -13,7 +13,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import (
     Manifest,
     check_properties,
-    parse_private_properties,
+    parse_type_properties,
     resolve_properties,
 )
 from quorate.model.resources.workload import ResourceSpec
@@ -29,7 +29,7 @@ def properties_for_preflight(
     """
     previous = current.properties if current is not None else {}
     secrets = {one.name for one in manifest.properties if one.secret}
-    merged = merged_properties(manifest, previous, parse_private_properties(manifest, given))
+    merged = merged_properties(manifest, previous, parse_type_properties(manifest, given))
     values = {name: value for name, value in merged.items() if name not in secrets}
     if (current is not None and values == previous) or has_errors(check_properties(manifest, values)):
         return None

@@ -19,13 +19,13 @@ from quorate.control.execution.lookup import (
     find_instance_resource,
     find_or_refuse,
     find_resource,
+    guard_desired_state,
     guard_group,
-    guard_intent,
 )
 from quorate.control.execution.names import name_in_use_error, name_problems
 from quorate.control.groups.checkpoints import resource_data_deletions
 from quorate.control.groups.clone_instances import clone_dependent_problems, require_single_instance
-from quorate.control.groups.group import owner_problems
+from quorate.control.groups.group import start_on_owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import (
     deletion_guards,
@@ -60,7 +60,7 @@ def start_resource(
     spec = find_or_refuse(find_resource, view, name)
     members = view.resources_of.get(spec.group, {})
     needed = _resource_and_dependencies(spec, members)
-    problems: list[Problem] = list(owner_problems(view, view.groups[spec.group].record))
+    problems: list[Problem] = list(start_on_owner_problems(view, view.groups[spec.group].record))
     for resource in needed.values():
         problems += resource_start_problems(view, resource, change_context.types)
     problems += maintenance_problems(view, view.groups[spec.group].record, change_context.at_s)
@@ -161,7 +161,7 @@ def delete_resource(
         raise Refused(problems)
     group = view.groups[spec.group].record
     intent = view.intent(spec.group)
-    guards: list[Guard] = [guard_group(view, spec.group), guard_intent(view, spec.group)]
+    guards: list[Guard] = [guard_group(view, spec.group), guard_desired_state(view, spec.group)]
     guards += deletion_guards(view, (spec,))
     writes: list[Write] = [
         delete(keys.SPEC_RESOURCE + spec.id),

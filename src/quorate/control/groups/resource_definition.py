@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.disk_conflicts import disk_conflict_problems
-from quorate.control.execution.group_state import assignment_of, representative_resource, resource_status
+from quorate.control.execution.group_state import assignment_of, resource_instance_to_show, resource_status
 from quorate.control.execution.lookup import find_group, find_nodes, find_or_refuse, find_resource, guard_group
 from quorate.control.execution.names import name_in_use_error, name_problems, unusable_type_error
 from quorate.control.execution.per_node_properties import with_canonical_node_names, with_node_names, with_node_numbers
@@ -31,7 +31,7 @@ from quorate.control.groups.requirements import plaintext_secret_problems, singl
 from quorate.control.groups.writes import change_resource_spec
 from quorate.core.explain.health_check import stale_check_warnings
 from quorate.core.membership.versions import functional_level_problems
-from quorate.core.timings.timing_advice import lease_choice_warnings
+from quorate.core.timings.timing_advice import unset_lease_warnings
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -62,7 +62,7 @@ from quorate.model.resources.resource_type import (
     ResourceClass,
     TypeCharacteristic,
     check_properties,
-    parse_private_properties,
+    parse_type_properties,
     secret_values,
 )
 from quorate.model.resources.subnets import describe_reserved_address
@@ -96,7 +96,7 @@ def validate_with_type(
         return []
     manifest = manifest.with_secrets((*secrets, *(current.secrets if current is not None else ())))
     values = merged_properties(
-        manifest, current.properties if current is not None else {}, parse_private_properties(manifest, given)
+        manifest, current.properties if current is not None else {}, parse_type_properties(manifest, given)
     )
     secrets_left = current is not None and not current.secrets.keys() <= secret_values(manifest, given).keys()
     if secrets_left or has_errors([*name_problems(name, "name"), *check_properties(manifest, values)]):
@@ -148,7 +148,7 @@ def create_resource(
     else:
         manifest = manifest.with_secrets(request.secrets)
         named = with_canonical_node_names(view, request.properties, problems)
-        request = replace(request, properties=parse_private_properties(manifest, named))
+        request = replace(request, properties=parse_type_properties(manifest, named))
         if refusals := _non_secret_property_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += functional_level_problems(view, manifest.name, request.properties)
@@ -189,7 +189,7 @@ def create_resource(
     if in_use := _in_use_problems(view, manifest, spec) + disk_conflict_problems(view, types, spec):
         raise Refused([*problems, *in_use])
     problems += _shared_value_problems(view, manifest, spec, spec.properties if stays_offline else {})
-    problems += durability_problems(view, manifest, None, spec) + lease_choice_warnings(view, spec)
+    problems += durability_problems(view, manifest, None, spec) + unset_lease_warnings(view, spec)
     if has_errors(problems):
         raise Refused(problems)
     change = Transaction(
@@ -231,7 +231,7 @@ def change_resource(
     else:
         manifest = manifest.with_secrets((*spec.secrets, *request.secrets))
         named = with_canonical_node_names(view, request.properties, problems)
-        request = replace(request, properties=parse_private_properties(manifest, named))
+        request = replace(request, properties=parse_type_properties(manifest, named))
         if refusals := _non_secret_property_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += functional_level_problems(view, manifest.name, request.properties)
@@ -531,7 +531,7 @@ def _delayed_change_warnings(
     ]
     if not waiting:
         return []
-    names, after = ", ".join(waiting), representative_resource(view, before)  # the remedy restarts one instance
+    names, after = ", ".join(waiting), resource_instance_to_show(view, before)  # the remedy restarts one instance
     return [
         warning("takes_effect_at_next_online", where="properties", resource=view.resource_name(after), properties=names)
     ]

@@ -12,7 +12,7 @@ from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import find_group_or_instance, find_instance_resource, find_or_refuse
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.clone_instances import require_single_instance
-from quorate.control.groups.group import owner_problems, start_group
+from quorate.control.groups.group import start_group, start_on_owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import locked_resource_problems, resource_start_problems
 from quorate.control.groups.resource import resource_and_dependents, start_resource
@@ -72,7 +72,7 @@ def _restart(
     intent, assignment, members = view.intent(group.id), assignment_of(view, group.id), view.resources_of[group.id]
     running = [one for one in resources.values() if _is_running(view, one)]
     affected = {one.id: one for spec in running for one in resource_and_dependents(spec, members)}
-    problems = [*owner_problems(view, group), *maintenance_problems(view, group, change_context.at_s)]
+    problems = [*start_on_owner_problems(view, group), *maintenance_problems(view, group, change_context.at_s)]
     problems += resource_state_problems(view, running[0], frozenset({"online", "starting", "stopping"}))
     for one in affected.values():
         problems += resource_start_problems(view, one, change_context.types)

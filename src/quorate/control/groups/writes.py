@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
-from quorate.control.execution.lookup import guard_group, guard_intent
+from quorate.control.execution.lookup import guard_desired_state, guard_group
 from quorate.core.placement.filters import incompatible_groups
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
@@ -22,7 +22,7 @@ from quorate.model.records import Guard, Write, unchanged_guard
 from quorate.model.resources.clones import instance_node, strip_instance_suffix
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
-MAX_CAPACITY_GUARD_GROUPS: Final = 400
+MAX_GUARDED_GROUPS_PER_NODE: Final = 400
 """The maximum number of other groups on a node that a start transaction guards for its capacity check.
 
 The size of a transaction is limited, and a lack of capacity endangers no data."""
@@ -73,7 +73,7 @@ def change_group_intent(
             clear_failures=intent.clear_failures,
         )
     change = Transaction(
-        guards=(guard_group(view, group), guard_intent(view, group), *other_guards),
+        guards=(guard_group(view, group), guard_desired_state(view, group), *other_guards),
         writes=(put(keys.INTENT_GROUP + strip_instance_suffix(group), intent),),
         result=ChangeResult(id=about.id, name=name, operation=operation, left=left),
     )
@@ -118,7 +118,7 @@ def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
     others = incompatible_groups(placement_state, spec)
     if spec.demand:
         others += [g for g in _groups_on(view, known.record.owner) if view.groups[g].record.demand][
-            :MAX_CAPACITY_GUARD_GROUPS
+            :MAX_GUARDED_GROUPS_PER_NODE
         ]
     found = [unchanged_guard(keys.ASSIGNMENT + spec.id, known)]
     for other in dict.fromkeys(one for one in others if one != spec.id):

@@ -24,7 +24,7 @@ from quorate.model import keys
 from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.history.changes import (
-    ChangeValues,
+    ChangeEditsRecord,
     ConfigurationDiff,
     HistoryPrunePoint,
     JsonObject,
@@ -97,14 +97,14 @@ async def read_history(context: Context) -> ChangeHistory:
 
 
 def _build_history(snapshot: StoreSnapshot) -> ChangeHistory:
-    changes, values, now, floor = list[RecordedChange](), dict[str, ChangeValues](), dict[str, JsonObject](), 0
+    changes, values, now, floor = list[RecordedChange](), dict[str, ChangeEditsRecord](), dict[str, JsonObject](), 0
     for item in snapshot.items:
         if item.key.startswith(keys.CHANGE_VALUES):
-            values[item.key.removeprefix(keys.CHANGE_VALUES)] = decode(item.value, ChangeValues, item.key)
+            values[item.key.removeprefix(keys.CHANGE_VALUES)] = decode(item.value, ChangeEditsRecord, item.key)
     for item in snapshot.items:
         if item.key.startswith(keys.AUDIT):
             own = item.key.removeprefix(keys.AUDIT)
-            kept = values.get(own, ChangeValues())
+            kept = values.get(own, ChangeEditsRecord())
             try:
                 record = decode(item.value, AuditRecord, item.key)
             except CorruptData:

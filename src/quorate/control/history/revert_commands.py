@@ -176,7 +176,7 @@ def _recreate_object(target: RevertTarget, record: Value) -> Iterator[RevertComm
         case AlertReceiver():
             yield _bind_command(_receiver, record)
         case CheckSpec():
-            yield _bind_command(checks.create_check, NewCheck(name=record.name, **checks.check_settings_dict(record)))
+            yield _bind_command(checks.create_check, NewCheck(name=record.name, **checks.node_check_settings(record)))
         case RegisteredType():
             yield _bind_command(registered_types.register_type, record.name, RegisterTypeRequest(code=record.code))
         case _:
@@ -254,7 +254,7 @@ def _change_object(target: RevertTarget, now: Value, wanted: Value) -> Iterator[
                 ),
             )
         case CheckSpec(), CheckSpec():
-            yield _bind_command(checks.change_check, now.name, CheckChange(**checks.check_settings_dict(wanted)))
+            yield _bind_command(checks.change_check, now.name, CheckChange(**checks.node_check_settings(wanted)))
         case RegisteredType(), RegisteredType():
             yield _bind_command(registered_types.register_type, now.name, RegisterTypeRequest(code=wanted.code))
         case FaultDomainTree(), FaultDomainTree():

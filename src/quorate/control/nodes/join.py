@@ -18,7 +18,7 @@ from quorate.control.execution.names import name_in_use_error, name_problems
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.nodes.join_networks import network_problems, new_networks, with_detected_networks
 from quorate.core.explain.remedies import version_mismatch_remedy
-from quorate.core.membership.etcd_versions import etcd_versions, version_change_problems
+from quorate.core.membership.etcd_versions import etcd_upgrade_problems, etcd_versions
 from quorate.core.membership.versions import incompatibility_reason
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -80,7 +80,7 @@ def enroll_node(
         with_detected_networks(cluster.record, request),
     )
     problems = validate_join_request(view, cluster.record, request, change_context.at_s)
-    problems += expiry_and_skew_problems(record, request.time_s, change_context.at_s)
+    problems += token_and_clock_problems(record, request.time_s, change_context.at_s)
     if key_hash is None:
         problems.append(error("certificate_request_bad", where="certificate_request"))
     if problems:
@@ -121,7 +121,7 @@ def token_creator_guards(view: ClusterView, token: TokenRecord, at_s: float) -> 
     return (found,)
 
 
-def expiry_and_skew_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Problem]:
+def token_and_clock_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Problem]:
     """Return problems if a join token has expired at `at_s`, or if the joining machine's clock is too far off."""
     problems = []
     if token.expires_s < at_s:
@@ -144,7 +144,7 @@ def validate_join_request(
     if why:
         steps = version_mismatch_remedy(view, request.name)
         problems.append(error("software_incompatible", where="release", node=request.name, why=why, steps=steps))
-    problems += version_change_problems(etcd_versions(view), request.name, request.etcd)
+    problems += etcd_upgrade_problems(etcd_versions(view), request.name, request.etcd)
     problems += _name_problems(view, request.name) + _port_problems(request)
     problems += network_problems(view, cluster, request.networks)
     problems += _fabric_address(cluster, cluster.next_node, request)[1]

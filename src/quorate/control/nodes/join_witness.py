@@ -10,15 +10,15 @@ import ipaddress
 from quorate.control.cluster.rotate_keys import latest_key_generation
 from quorate.control.execution.change import ChangeContext, Transaction, delete, no_change, put, with_audit_record
 from quorate.control.execution.names import name_problems
-from quorate.control.nodes.join import check_token, expiry_and_skew_problems, token_creator_guards
-from quorate.core.membership.etcd_versions import etcd_versions, version_change_problems
+from quorate.control.nodes.join import check_token, token_and_clock_problems, token_creator_guards
+from quorate.core.membership.etcd_versions import etcd_upgrade_problems, etcd_versions
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.versions import PROTOCOL_RELEASE, VERSION
 from quorate.model.problems import Problem, Refused, error, quote_name
-from quorate.model.quorum.configuration import QUORUM_RESOURCE_MODELS, QUORUM_RESOURCE_VOTER_ID
+from quorate.model.quorum.configuration import MODELS_WITH_QUORUM_RESOURCE, QUORUM_RESOURCE_VOTER_ID
 from quorate.model.quorum.witness_host import EnrolledWitness, WitnessJoinRequest, WitnessPeerNode
 from quorate.model.records import KeyUnchanged, KeyValue, unchanged_guard
 from quorate.model.security.shared_keys import KeyRotationProgress
@@ -62,8 +62,8 @@ def enroll_witness(
         return no_change(result)
     author = token_creator_guards(view, record, change_context.at_s)
     problems = name_problems(request.name, "name", host=True) + _address_problems(view, request)
-    problems += expiry_and_skew_problems(record, request.time_s, change_context.at_s)
-    problems += version_change_problems(etcd_versions(view), request.name, request.etcd)
+    problems += token_and_clock_problems(record, request.time_s, change_context.at_s)
+    problems += etcd_upgrade_problems(etcd_versions(view), request.name, request.etcd)
     if key_hash is None:
         problems.append(error("certificate_request_bad", where="certificate_request"))
     if request.release != PROTOCOL_RELEASE:
@@ -148,7 +148,7 @@ def _may_receive_keys(view: ClusterView, witness: EnrolledWitness) -> bool:
     An enrolled host that is not the active witness loses its access at the next key rotation.
     """
     spec = view.quorum_spec
-    votes = bool(spec.member) or spec.model in QUORUM_RESOURCE_MODELS
+    votes = bool(spec.member) or spec.model in MODELS_WITH_QUORUM_RESOURCE
     is_named = votes and spec.kind == "witness" and spec.path == witness.endpoint
     return is_named or witness.keys_number == latest_key_generation(view)
 

@@ -10,7 +10,7 @@ from typing import Final
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.read_context import cache_freshness
-from quorate.control.local_time import load_time_zone, month_and_end_at, month_span_s
+from quorate.control.local_time import load_time_zone, month_and_end_time, month_span_s
 from quorate.core.incidents.availability import with_interruption
 from quorate.model import keys
 from quorate.model.base import decode
@@ -29,7 +29,7 @@ async def list_availability(context: Context, month: str | None) -> Availability
     """
     view, now_s = context.view, context.wall_time_s()
     zone = load_time_zone(view.cluster_spec.time_zone)
-    month_of = partial(month_and_end_at, zone)
+    month_of = partial(month_and_end_time, zone)
     name = month_of(now_s)[0] if month is None else month
     if not re.search(MONTH_PATTERN, name) or name.endswith("\n"):
         raise Refused([error("month_form", where="month", month=quote_name(name))])

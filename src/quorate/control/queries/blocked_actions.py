@@ -12,7 +12,7 @@ from quorate.core.eligibility.unit_control import clean_stop_reason
 from quorate.core.failover.orphaned_resources import misplaced_resources
 from quorate.core.fencing.available_proof import missing_secrets, nodes_needing_manual_fencing
 from quorate.core.fencing.required_proof import fencing_shortfall, required_proof_level
-from quorate.core.group_run.unmanaged import server_problems, unmanaged_servers_status
+from quorate.core.group_run.unmanaged import unmanaged_report_problems, unmanaged_servers_status
 from quorate.core.membership.expulsion_limit import expulsion_budget
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name, proof_sentence
@@ -72,7 +72,7 @@ def pending_fencing_problems(view: ClusterView) -> list[Problem]:
     return found
 
 
-def stray_resource_warnings(view: ClusterView) -> list[Problem]:
+def misplaced_resource_warnings(view: ClusterView) -> list[Problem]:
     """Return a warning for each resource that its agent finds on a node where it should not run."""
     return [
         warning(
@@ -90,7 +90,9 @@ def unmanaged_server_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each server that was started outside the cluster's control."""
     nodes = sorted(view.servers.keys() & view.authority.up())
     return [
-        one for node in nodes for one in server_problems(unmanaged_servers_status(view, node), node_name(view, node))
+        one
+        for node in nodes
+        for one in unmanaged_report_problems(unmanaged_servers_status(view, node), node_name(view, node))
     ]
 
 

@@ -15,7 +15,7 @@ from quorate.control.execution.group_state import assignment_of, state_of_group,
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.objects import node_state
 from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
-from quorate.core.eligibility.checks import check_report
+from quorate.core.eligibility.checks import node_check_report
 from quorate.core.explain.replicas import backup_problems, describe_replicas
 from quorate.core.incidents.interruptions import interruption_cause
 from quorate.core.membership.versions import functional_level
@@ -119,7 +119,7 @@ def _checks(view: ClusterView) -> Metric:
     )
     for name, check in view.checks.items():
         for node, spec in view.nodes.items():
-            if (known := check_report(view, name, node)) is not None:
+            if (known := node_check_report(view, name, node)) is not None:
                 found.add_metric((check.record.name, spec.record.name), known.record.state == "passed")
     return found
 

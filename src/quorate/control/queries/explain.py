@@ -10,7 +10,7 @@ from typing import Final
 
 from quorate.control.execution.group_state import (
     assignment_of,
-    representative_resource,
+    resource_instance_to_show,
     state_of_group,
     state_of_resource,
 )
@@ -24,7 +24,7 @@ from quorate.control.execution.lookup import (
 )
 from quorate.control.execution.read_context import ReadContext, cache_freshness
 from quorate.control.local_time import decision_time_at
-from quorate.control.queries.objects import node_state, view_instances, view_reasons, view_replicas
+from quorate.control.queries.objects import node_state, to_cloned_group_view, to_reason_views, to_replication_view
 from quorate.core.explain.group import GroupStateExplanation, explain_group
 from quorate.core.explain.node import explain_node
 from quorate.core.explain.resource import explain_resource
@@ -80,12 +80,12 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
                 owner=one.owner,
                 rank=one.rank,
                 why=f"{one.name} is equally good" if one.name in found.equally_good else one.why,
-                reason_data=view_reasons(context.view, (one.reason,) if one.reason is not None else ()),
+                reason_data=to_reason_views(context.view, (one.reason,) if one.reason is not None else ()),
             )
             for one in found.nodes
         ),
-        replication=view_replicas(context.view, spec.id),
-        instances=view_instances(context.view, spec.id),
+        replication=to_replication_view(context.view, spec.id),
+        instances=to_cloned_group_view(context.view, spec.id),
     )
 
 
@@ -159,7 +159,7 @@ def explain_node_view(context: ReadContext, name: str) -> NodeExplanation:
 
 def explain_resource_view(context: ReadContext, name: str) -> ResourceExplanation:
     """Explain why a resource is in its state. Raises Refused if there is no such resource."""
-    spec = representative_resource(context.view, find_or_refuse(find_instance_resource, context.view, name))
+    spec = resource_instance_to_show(context.view, find_or_refuse(find_instance_resource, context.view, name))
     found = explain_resource(context.view, spec, decision_time_now(context))
     state, assignment = state_of_resource(context.view, spec), assignment_of(context.view, spec.group)
     is_placed = assignment is not None and context.view.owner_is_up(assignment) and state != "offline"

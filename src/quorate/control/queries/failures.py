@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, Literal
 
-from quorate.control.execution.group_state import assignment_of, display_status, representative_resource
+from quorate.control.execution.group_state import assignment_of, display_status, resource_instance_to_show
 from quorate.control.groups.resource_maintenance import describe_maintenance
 from quorate.control.local_time import decision_time_at, format_at_time
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.group import explain_group
-from quorate.core.explain.health_check import check_warnings, describe_check_state
+from quorate.core.explain.health_check import describe_check_state, health_check_warnings
 from quorate.core.explain.manual_recovery import manual_recovery_steps
 from quorate.core.failover.initial_data import CREATING_DATA_MESSAGE
 from quorate.core.fencing.required_proof import fencing_shortfall
@@ -45,7 +45,7 @@ ResourceFlagName = Literal[
     "on_probation",
 ]
 """A notable condition of a resource, shown beside its state. docs/reference/resources.md describes each flag."""
-MAX_EXPLAINED_GROUPS: Final = 20
+MAX_GROUPS_TO_DIAGNOSE: Final = 20
 """The maximum number of unavailable groups for which `quorate status` runs the slow root-cause analysis."""
 
 
@@ -91,7 +91,7 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Resource
         yield "network_failure", status.detail
     if wanted and status.exhausted and status.state in STOPPED_STATES:
         yield ("failed_for_good" if resource.critical else "failed_not_critical"), status.detail
-    if is_on_probation(view, representative_resource(view, resource)):
+    if is_on_probation(view, resource_instance_to_show(view, resource)):
         yield "on_probation", "it has not been online yet with its current configuration"
 
 
@@ -106,7 +106,7 @@ def resource_failure_warnings(view: ClusterView, wall_s: float, outages: Sequenc
         if view.instances.get(resource.group):
             continue  # its instances are listed among the resources
         status = display_status(view, resource)
-        found += check_warnings(view, resource, status) + _restart_warnings(view, resource, status, wall_s)
+        found += health_check_warnings(view, resource, status) + _restart_warnings(view, resource, status, wall_s)
         found += _pending_change_warnings(view, resource, status)
         if not (status.exhausted or status.flags.embedded):
             continue  # nothing to report; probation alone is no problem
@@ -160,7 +160,7 @@ def outage_problems(view: ClusterView, groups: Iterable[GroupView], wall_s: floa
     """Return a problem for each group that should be online and is not, with the cause."""
     found: list[Problem] = []
     for group in groups:
-        for problem in _outage(view, group, wall_s, explains=len(found) < MAX_EXPLAINED_GROUPS):
+        for problem in _outage(view, group, wall_s, explains=len(found) < MAX_GROUPS_TO_DIAGNOSE):
             is_down = problem.code in {"group_failed", "group_not_online"}
             steps = manual_recovery_steps(view, view.groups[group.id].record, wall_s) if is_down else []
             found.append(replace(problem, remedy="; ".join([*steps, problem.remedy])))

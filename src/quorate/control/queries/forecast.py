@@ -11,7 +11,7 @@ from quorate.control.execution.lookup import find_nodes
 from quorate.control.execution.names import unknown_name_error
 from quorate.control.execution.read_context import ReadContext, cache_freshness
 from quorate.control.queries.explain import decision_time_now
-from quorate.control.queries.objects import view_reasons
+from quorate.control.queries.objects import to_reason_views
 from quorate.core.forecast.losses import LossForecast, predict_loss
 from quorate.core.forecast.simulate import BlockedGroup, ForecastStep, Prediction, predict, predict_baseline
 from quorate.core.group_run.durations import estimate_downtime_ms, last_durations
@@ -207,7 +207,7 @@ def _preview_with_names(
         return node_name(changed_view, given) if given else ""
 
     def data(reasons: tuple[Reason, ...]) -> tuple[ReasonView, ...]:
-        return view_reasons(changed_view, reasons) if reason_data else ()
+        return to_reason_views(changed_view, reasons) if reason_data else ()
 
     away_ms = _estimate_downtimes(current, changed_view, found.steps)
     steps = tuple(

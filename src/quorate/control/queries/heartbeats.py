@@ -13,7 +13,7 @@ from quorate.model.cluster.nodes import ClusterSpec
 from quorate.schema.objects import HeartbeatIntervalsView
 
 
-def view_heartbeat_intervals(view: ClusterView, cluster: ClusterSpec) -> tuple[HeartbeatIntervalsView, ...]:
+def heartbeat_interval_views(view: ClusterView, cluster: ClusterSpec) -> tuple[HeartbeatIntervalsView, ...]:
     """Return the effective heartbeat timings for nodes in the same subnet, in different subnets and across sites."""
     settings, pairs = heartbeat_settings_of(cluster), node_pairs_by_locality(view)
     name = {node: known.record.name for node, known in view.nodes.items()}

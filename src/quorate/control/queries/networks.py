@@ -21,10 +21,10 @@ from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, Ne
 
 def list_networks(context: Context) -> NetworkList:
     """Return all cluster networks, and how fresh the cached data is."""
-    return NetworkList(as_of=cache_freshness(context), networks=view_networks(context.view))
+    return NetworkList(as_of=cache_freshness(context), networks=to_network_views(context.view))
 
 
-def view_networks(view: ClusterView) -> tuple[NetworkView, ...]:
+def to_network_views(view: ClusterView) -> tuple[NetworkView, ...]:
     """Return all networks, sorted by name."""
     return tuple(_network(view, found) for found in network_statuses(view))
 
@@ -37,7 +37,7 @@ def show_network(context: Context, name: str) -> NetworkView:
 
 def list_interfaces(context: Context) -> InterfaceList:
     """Return the network interfaces of all nodes, and how fresh the cached data is."""
-    found = tuple(interface for network in view_networks(context.view) for interface in network.interfaces)
+    found = tuple(interface for network in to_network_views(context.view) for interface in network.interfaces)
     return InterfaceList(as_of=cache_freshness(context), interfaces=found)
 
 

@@ -27,7 +27,7 @@ from quorate.core.authority.step_context import attestation_of
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.health_check import describe_check_state
 from quorate.core.explain.replicas import describe_replicas
-from quorate.core.failover.failover_limits import uncleared_failovers
+from quorate.core.failover.failover_limits import failovers_since_reset
 from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.membership.admission_rules import is_quarantine_overridden
 from quorate.core.membership.quarantine import failures_of, quarantine_of
@@ -111,7 +111,7 @@ def _attestation(record: MemberRecord) -> str:
     )
 
 
-def view_node(context: ReadContext, node: int, *, with_defaults: bool = False) -> NodeView:
+def to_node_view(context: ReadContext, node: int, *, with_defaults: bool = False) -> NodeView:
     """Return the state and the settings of one node."""
     view = context.view
     spec = view.nodes[node].record
@@ -160,7 +160,7 @@ def view_node(context: ReadContext, node: int, *, with_defaults: bool = False) -
     )
 
 
-def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
+def to_resource_view(view: ClusterView, spec: ResourceSpec) -> ResourceView:
     """Return the state and the settings of one resource."""
     status = display_status(view, spec)
     assignment = assignment_of(view, spec.group)
@@ -209,7 +209,7 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
     )
 
 
-def view_reasons(view: ClusterView, reasons: Iterable[Reason]) -> tuple[ReasonView, ...]:
+def to_reason_views(view: ClusterView, reasons: Iterable[Reason]) -> tuple[ReasonView, ...]:
     """Convert the reasons for a placement decision into API views, each with its code and message."""
     return tuple(
         ReasonView(
@@ -223,15 +223,15 @@ def view_reasons(view: ClusterView, reasons: Iterable[Reason]) -> tuple[ReasonVi
     )
 
 
-def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) -> GroupView:
+def to_group_view(view: ClusterView, group: str, *, with_defaults: bool = False) -> GroupView:
     """Return the state and the settings of one group, with its resources."""
     spec = view.groups[group].record
     assignment = assignment_of(view, group)
     members = sorted(view.resources_of.get(group, {}).values(), key=lambda resource: resource.name)
     leaving = assignment is not None and assignment.is_moving
     preferred = tuple(node_name(view, node) for node in spec.preferred_owners)
-    reasons = view_reasons(view, assignment.reasons) if assignment else ()
-    resources = tuple(view_resource(view, resource) for resource in members)
+    reasons = to_reason_views(view, assignment.reasons) if assignment else ()
+    resources = tuple(to_resource_view(view, resource) for resource in members)
     values = to_property_values(spec, GROUP_PROPERTIES)
     return GroupView(
         id=spec.id,
@@ -248,18 +248,18 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
         preferred_owners=preferred,
         failback="immediate" if spec.auto_failback_type else "prevent",
         failures=sum_of_failures(resource.failures for resource in resources),
-        failovers=len(uncleared_failovers(view, assignment)) if assignment else 0,
+        failovers=len(failovers_since_reset(view, assignment)) if assignment else 0,
         flags=tuple(dict.fromkeys(flag for resource in resources for flag in resource.flags)),
         resources=resources,
-        replication=view_replicas(view, group),
-        instances=view_instances(view, group),
+        replication=to_replication_view(view, group),
+        instances=to_cloned_group_view(view, group),
         properties={**values, "required_proof": required_proof_level(view, group), "preferred_owners": list(preferred)},
         depends_on=format_dependency(spec.depends_on, lambda entry: group_or_set_name(view, entry)),
         settings=_view_settings(GROUP_PROPERTIES, values, with_defaults=with_defaults),
     )
 
 
-def view_instances(view: ClusterView, group: str) -> ClonedGroupView | None:
+def to_cloned_group_view(view: ClusterView, group: str) -> ClonedGroupView | None:
     """Return the instances of a cloned group, or None if the group is not cloned."""
     if not (spec := view.groups[group].record).is_cloned:
         return None
@@ -275,7 +275,7 @@ def view_instances(view: ClusterView, group: str) -> ClonedGroupView | None:
     return ClonedGroupView(place=found.location, working=len(found.working), wanted=found.wanted, nodes=nodes)
 
 
-def view_replicas(view: ClusterView, group: str) -> ReplicationView | None:
+def to_replication_view(view: ClusterView, group: str) -> ReplicationView | None:
     """Return the replicas of a group; None if nothing of the group is replicated."""
     found = describe_replicas(view, group)
     if found is None:
@@ -296,7 +296,7 @@ def view_replicas(view: ClusterView, group: str) -> ReplicationView | None:
 def list_nodes(context: ReadContext) -> NodeList:
     """Return all nodes, sorted by number."""
     return NodeList(
-        as_of=cache_freshness(context), nodes=tuple(view_node(context, n) for n in sorted(context.view.nodes))
+        as_of=cache_freshness(context), nodes=tuple(to_node_view(context, n) for n in sorted(context.view.nodes))
     )
 
 
@@ -305,7 +305,7 @@ def list_groups(context: ReadContext, page: PageRequest = UNPAGINATED_REQUEST) -
     view = context.view
     chosen, total = paginate_by_name({group: known.record.name for group, known in view.stored_groups.items()}, page)
     return GroupList(
-        as_of=cache_freshness(context), groups=tuple(view_group(view, group) for group in chosen), total=total
+        as_of=cache_freshness(context), groups=tuple(to_group_view(view, group) for group in chosen), total=total
     )
 
 
@@ -320,20 +320,20 @@ def list_resources(context: ReadContext, page: PageRequest = UNPAGINATED_REQUEST
     chosen, total = paginate_by_name(
         {resource: view.resource_name(known.record) for resource, known in view.stored_resources.items()}, page
     )
-    found = tuple(view_resource(view, view.resources[resource].record) for resource in chosen)
+    found = tuple(to_resource_view(view, view.resources[resource].record) for resource in chosen)
     return ResourceList(as_of=cache_freshness(context), resources=found, total=total)
 
 
 def show_node(context: ReadContext, name: str, *, with_defaults: bool = False) -> NodeView:
     """Return one node. Raises Refused if there is no such node."""
     spec = find_or_refuse(find_node, context.view, name)
-    return view_node(context, spec.node, with_defaults=with_defaults)
+    return to_node_view(context, spec.node, with_defaults=with_defaults)
 
 
 def show_group(context: ReadContext, name: str, *, with_defaults: bool = False) -> GroupView:
     """Return one group. Raises Refused if there is no such group."""
     spec = find_or_refuse(find_group_or_instance, context.view, name)
-    return view_group(context.view, spec.id, with_defaults=with_defaults)
+    return to_group_view(context.view, spec.id, with_defaults=with_defaults)
 
 
 def show_resource(context: TypedReadContext, name: str, *, with_defaults: bool = False) -> ResourceView:
@@ -356,7 +356,7 @@ def show_resource(context: TypedReadContext, name: str, *, with_defaults: bool =
         type_defaults(manifest) if manifest is not None else {},
     )
     common = _view_settings(RESOURCE_PROPERTIES, values, defaults, with_defaults=with_defaults)
-    return replace(view_resource(context.view, spec), settings=own + common)
+    return replace(to_resource_view(context.view, spec), settings=own + common)
 
 
 def _view_settings(

@@ -17,7 +17,7 @@ from quorate.control.execution.wait import WaitOutcome, until_node_drained
 from quorate.control.groups.group_sets import list_group_sets
 from quorate.control.nodes.join import MAX_NODES
 from quorate.control.queries import objects as queries
-from quorate.control.queries.heartbeats import view_heartbeat_intervals
+from quorate.control.queries.heartbeats import heartbeat_interval_views
 from quorate.control.queries.networks import list_interfaces, list_networks
 from quorate.control.queries.object_properties import EffectiveValues, object_properties
 from quorate.control.queries.quorum import show_quorum
@@ -43,7 +43,7 @@ _DRAIN_STATUS_BY_OUTCOME: Final[dict[WaitOutcome, str]] = {
 }
 
 
-def bulk_properties(context: TypedReadContext, kind: str, name: str) -> dict[str, list[ObjectProperties]]:
+def precompute_properties(context: TypedReadContext, kind: str, name: str) -> dict[str, list[ObjectProperties]]:
     """Return the properties of groups, resources and types, by kind.
 
     This is slow in a large cluster, so it can run in a thread on a copy of the cache.
@@ -100,7 +100,7 @@ def _cluster(context: Context) -> list[ObjectProperties]:
 def _heartbeats(view: ClusterView, spec: ClusterSpec) -> EffectiveValues:
     """Return the effective value of each unset heartbeat setting: the same-subnet value if set, else the default."""
     made: EffectiveValues = {}
-    heartbeat_intervals = {interval.distance: interval for interval in view_heartbeat_intervals(view, spec)}
+    heartbeat_intervals = {interval.distance: interval for interval in heartbeat_interval_views(view, spec)}
     for distance, interval in heartbeat_intervals.items():
         for name, value in (
             (f"{distance}_delay_ms", interval.heartbeat_ms),
@@ -116,7 +116,7 @@ def _nodes(context: Context) -> list[ObjectProperties]:
     made = []
     for number, known in sorted(context.view.nodes.items()):
         spec: NodeSpec = known.record
-        seen = queries.view_node(context, number)
+        seen = queries.to_node_view(context, number)
         intent = context.view.node_intent(number)
         shown: dict[str, PropertyValue] = {
             "id": number,
@@ -143,7 +143,7 @@ def _groups(context: TypedReadContext, wanted: str) -> list[ObjectProperties]:
         spec: GroupSpec = known.record
         if wanted and spec.name.casefold() != wanted:
             continue
-        seen = queries.view_group(view, own)
+        seen = queries.to_group_view(view, own)
         assigned = view.assignments.get(own)
         shown: dict[str, PropertyValue] = {
             "id": own,

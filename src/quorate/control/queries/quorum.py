@@ -9,18 +9,18 @@ from typing import Final
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_nodes
-from quorate.control.execution.read_context import cache_freshness, not_formed_error
+from quorate.control.execution.read_context import cache_freshness, cluster_not_formed_error
 from quorate.control.execution.wait import are_votes_settled
 from quorate.control.queries.stale_data import STORE_OUTAGE_CODES
-from quorate.core.quorum.light_witness_view import light_witness_problem, record_holder
+from quorate.core.quorum.light_witness_view import light_witness_problem, witness_record_holder
 from quorate.core.quorum.quorum_health import (
     QUORUM_RESOURCE_NAME,
     WITNESS_HOST_NAME,
     QuorumSummary,
     can_renew_without_store,
     keeps_quorum_without,
+    quorum_storage_problem,
     quorum_summary,
-    storage_problem,
     voter_name,
 )
 from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS
@@ -41,14 +41,14 @@ def show_quorum(context: Context) -> QuorumView:
     """Return the state of the quorum. Raises Refused if this node has not read the store yet."""
     view = context.view
     if view.cluster is None:
-        raise not_formed_error(context)
+        raise cluster_not_formed_error(context)
     spec, now = view.quorum_spec, quorum_summary(view)
     voters = [_voter(view, node) for node in sorted(view.nodes)]
     if spec.kind and spec.kind not in LIGHT_WITNESS_STORAGE_KINDS:
         voters.append(_voter(view, QUORUM_RESOURCE_VOTER_ID))
-    holder = record_holder(view) if spec.kind in LIGHT_WITNESS_STORAGE_KINDS else view.quorum_holder()
+    holder = witness_record_holder(view) if spec.kind in LIGHT_WITNESS_STORAGE_KINDS else view.quorum_holder()
     settled = are_votes_settled(view)
-    why = context.vote_change_blocker() or (storage_problem(view) if spec.model != "node_majority" else "")
+    why = context.vote_change_blocker() or (quorum_storage_problem(view) if spec.model != "node_majority" else "")
     return QuorumView(
         as_of=cache_freshness(context),
         model=spec.model,

@@ -23,7 +23,7 @@ from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Problem, Refused
 from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE, NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyForm
-from quorate.model.resources.resource_type import Manifest, ResourceClass, parse_private_properties, resolve_properties
+from quorate.model.resources.resource_type import Manifest, ResourceClass, parse_type_properties, resolve_properties
 from quorate.model.text.formatting import join_names
 from quorate.schema.preflight import PreflightCheckView, ResourcePreflightRequest, ResourcePreflightResponse
 
@@ -52,7 +52,7 @@ def build_preflight_request(
     given = with_canonical_node_names(view, request.properties, problems)
     if manifest is None or problems:
         raise Refused(problems)
-    properties = resolve_properties(manifest, parse_private_properties(manifest, given))
+    properties = resolve_properties(manifest, parse_type_properties(manifest, given))
     up = view.authority.up()
     targets = tuple(view.nodes[node].record for node in sorted(owners) if node in up)
     return PreflightRequest(type=manifest.name, name=request.name, stored_properties=properties), targets

@@ -20,7 +20,7 @@ def resource_properties(context: TypedReadContext, wanted: str) -> list[ObjectPr
         spec: ResourceSpec = known.record
         if wanted and view.resource_name(spec).casefold() != wanted:
             continue
-        seen = queries.view_resource(view, spec)
+        seen = queries.to_resource_view(view, spec)
         manifest = context.types.find(spec.type)
         shown: dict[str, PropertyValue] = {
             "id": own,

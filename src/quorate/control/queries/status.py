@@ -9,7 +9,7 @@ from quorate.control.cluster.certificate import custom_certificate_warnings
 from quorate.control.cluster.checks import failed_check_warnings
 from quorate.control.cluster.rotate_keys import key_rotation_warnings
 from quorate.control.cluster.users import certificate_expiry_warnings
-from quorate.control.execution.read_context import ReadContext, cache_freshness, not_formed_error
+from quorate.control.execution.read_context import ReadContext, cache_freshness, cluster_not_formed_error
 from quorate.control.groups.checkpoints import checkpoint_save_errors
 from quorate.control.groups.maintenance import maintenance_warnings
 from quorate.control.groups.placement_warnings import violated_placement_warnings
@@ -19,16 +19,16 @@ from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked_actions import (
     failed_stop_problems,
     fence_secret_warnings,
+    misplaced_resource_warnings,
     pending_fencing_problems,
     stalled_daemon_problems,
-    stray_resource_warnings,
     stuck_node_problems,
     suspended_failover_problems,
     unmanaged_server_problems,
 )
 from quorate.control.queries.failures import outage_problems, resource_failure_warnings
-from quorate.control.queries.heartbeats import view_heartbeat_intervals
-from quorate.control.queries.networks import view_networks
+from quorate.control.queries.heartbeats import heartbeat_interval_views
+from quorate.control.queries.networks import to_network_views
 from quorate.control.queries.objects import list_groups, list_nodes
 from quorate.control.queries.path_problems import admission_blocked_problem, heartbeat_path_problems
 from quorate.control.queries.quorum import forced_quorum_warning
@@ -71,14 +71,14 @@ from quorate.core.membership.versions import (
 from quorate.core.network.blocked_heartbeats import find_blocked_pairs
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.quorum_health import quorum_summary, storage_problem, storage_vote_obstacle, voter_name
+from quorate.core.quorum.quorum_health import quorum_storage_problem, quorum_summary, storage_vote_obstacle, voter_name
 from quorate.core.timings.member_timings import has_majority_without, outdated_members
 from quorate.core.timings.timing_advice import (
-    lease_choice_warnings,
     lease_choices,
     short_lease_warnings,
     slowest_timings,
     takeover_bound_s,
+    unset_lease_warnings,
 )
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_address
@@ -95,12 +95,12 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
     """Return the state of the whole cluster. Raises Refused if this node has not read the store yet."""
     view = context.view
     if view.cluster is None:
-        raise not_formed_error(context)
+        raise cluster_not_formed_error(context)
     cluster = view.cluster.record
     span = release_range(active_software(view))
     coordinator = view.authority.coordinator
-    store, groups = view_store(view), list_groups(context).groups
-    heartbeat_intervals = view_heartbeat_intervals(view, cluster)
+    store, groups = to_store_view(view), list_groups(context).groups
+    heartbeat_intervals = heartbeat_interval_views(view, cluster)
     timings = slowest_timings(view, cluster)
     return ClusterStatus(
         id=cluster.id,
@@ -121,7 +121,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
         properties=to_property_values(cluster, CLUSTER_PROPERTIES),
         nodes=list_nodes(context).nodes,
         groups=groups,
-        networks=view_networks(view),
+        networks=to_network_views(view),
         backup=view.backup.record if view.backup is not None else None,
         problems=tuple(sorted(_problems(context, store, groups), key=lambda one: one.severity is not Severity.ERROR)),
         lease_ms=round(1000 * timings.lease_s),
@@ -133,7 +133,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
     )
 
 
-def view_store(view: ClusterView) -> StoreView:
+def to_store_view(view: ClusterView) -> StoreView:
     """Return the store's voters, which of them are up, and how many more can be lost."""
     now = quorum_summary(view)
     return StoreView(
@@ -157,7 +157,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += _quorum_problems(context)
     found += suspended_failover_problems(context)
     found += stuck_node_problems(view) + stalled_daemon_problems(view)
-    found += stray_resource_warnings(view) + unmanaged_server_problems(view)
+    found += misplaced_resource_warnings(view) + unmanaged_server_problems(view)
     for node in sorted(view.authority.joins.keys() & view.nodes.keys()):
         why = incompatibility_reason(view, node, view.authority.joins[node].record.software)
         if why:
@@ -193,7 +193,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += custom_certificate_warnings(view, context.wall_time_s())
     found += certificate_expiry_warnings(view, context.wall_time_s())
     found += heartbeat_path_problems(view, is_outdated=context.cache_age_s() >= CACHE_STALE_AFTER_S)
-    found += lease_choice_warnings(view)
+    found += unset_lease_warnings(view)
     found += _network_problems(view)
     for key, why in sorted((view.corrupt | view.authority.corrupt).items()):
         found.append(error("record_damaged", where=key, record=key, why=why))
@@ -290,7 +290,7 @@ def _quorum_problems(context: ReadContext) -> list[Problem]:
     if view.forced is not None:
         return [forced_quorum_warning(view, view.forced.record)]
     light = spec.model == "light_witness"
-    why = storage_problem(view) if spec.votes or light else storage_vote_obstacle(view)
+    why = quorum_storage_problem(view) if spec.votes or light else storage_vote_obstacle(view)
     if spec.model == "node_majority" or not why:
         waits = context.vote_change_blocker()
         return [warning("vote_change_waits", where="quorum", why=waits)] if waits else []
@@ -302,7 +302,7 @@ def _quorum_problems(context: ReadContext) -> list[Problem]:
 
 
 def _network_problems(view: ClusterView) -> list[Problem]:
-    networks = view_networks(view)
+    networks = to_network_views(view)
     blocked = {frozenset(node_name(view, node) for node in pair) for pair in find_blocked_pairs(view)}
     found = [
         warning("network_not_up", where=f"network.{network.name}", network=network.name, state=network.state)

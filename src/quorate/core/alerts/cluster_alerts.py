@@ -22,9 +22,9 @@ ALERT_DELAY_S: Final[dict[AlertSeverity, float]] = {"error": 5.0, "warning": 60.
 """Seconds that a problem must last before it becomes an alert. Most warnings clear by themselves."""
 GROUP_START_ALERT_DELAY_S: Final = 30.0
 """The alert delay for a group that is not online yet, so that an ordinary start or move raises no alert."""
-RESOLVE_AFTER_S: Final = 10.0
+ALERT_RESOLVE_DELAY_S: Final = 10.0
 """Seconds that a problem must be absent before its alert is resolved."""
-MAX_INCIDENT_AGE_S: Final = 3600.0
+MAX_INCIDENT_ALERT_AGE_S: Final = 3600.0
 INITIAL_RETRY_DELAY_S: Final = 10.0
 MAX_RETRY_DELAY_S: Final = 600.0
 MAX_DELIVERY_ATTEMPTS: Final = 150
@@ -71,7 +71,9 @@ class AlertTracker(MutableState):
         gone = {alert.id: alert for condition, alert in open_alerts.items() if condition not in current}
         self._gone = {own: min(self._gone.get(own, now_s), now_s) for own in gone}
         ended = [
-            replace(gone[own], ended_s=since) for own, since in self._gone.items() if now_s - since >= RESOLVE_AFTER_S
+            replace(gone[own], ended_s=since)
+            for own, since in self._gone.items()
+            if now_s - since >= ALERT_RESOLVE_DELAY_S
         ]
         self.has_pending = len(ended) < len(gone) or len(made) < len(current.keys() - open_alerts.keys())
         return [*sorted(made, key=lambda one: not one.includes), *ended, *incidents]
@@ -131,7 +133,7 @@ def _new_incidents(view: ClusterView, now_s: float) -> Iterator[Alert]:
     first_s = min((known.record.since_s for known in view.alert_receivers.values()), default=now_s)
     for own, known in view.incidents.items():
         if incident_alert_id(own) not in view.alerts and known.record.began_s >= max(
-            first_s, now_s - MAX_INCIDENT_AGE_S
+            first_s, now_s - MAX_INCIDENT_ALERT_AGE_S
         ):
             yield _incident_alert(known.record, is_drill=_belongs_to_drill(view, known.record))
 
@@ -177,7 +179,7 @@ def passes_filters(receiver: AlertReceiver, kind: str, severity: AlertSeverity) 
     return is_severe and (not kinds or ALERT_KINDS.get(kind, kind) in kinds) and not receiver.alive_every_s
 
 
-def covering_alerts(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:
+def suppressing_alerts(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:
     """Yield the other alerts that include `alert` as a consequence, and so suppress its notification.
 
     A problem that outlasts its cause is no longer suppressed.
@@ -203,7 +205,7 @@ def due_notifications(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, 
                 and is_subscribed(known.record, alert)
                 and (
                     delivery.began
-                    or not any(is_subscribed(known.record, other) for other in covering_alerts(view, alert, now_s))
+                    or not any(is_subscribed(known.record, other) for other in suppressing_alerts(view, alert, now_s))
                 )
             ):
                 yield alert, known.record, phase

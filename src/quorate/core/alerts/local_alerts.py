@@ -7,8 +7,8 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 
 from quorate.core.alerts.cluster_alerts import (
+    ALERT_RESOLVE_DELAY_S,
     MAX_DELIVERY_ATTEMPTS,
-    RESOLVE_AFTER_S,
     NotificationPhase,
     is_delivery_due,
     passes_filters,
@@ -17,7 +17,7 @@ from quorate.core.authority.messages import Heard, Report
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value, replace
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.monitoring.alerts import CANNOT_REPORT_ALERT_KIND, Alert, AlertDeliveryState, AlertReceiver
+from quorate.model.monitoring.alerts import STORE_UNREACHABLE_ALERT_KIND, Alert, AlertDeliveryState, AlertReceiver
 from quorate.model.problems import Problem, warning
 from quorate.model.text.formatting import join_names
 
@@ -25,7 +25,7 @@ LOCAL_ALERT_DELAY_S: Final = 30.0
 """Seconds that an outage must last before a node alerts. An election or a short network outage is over by then."""
 BOOT_ALERT_DELAY_S: Final = 120.0
 """How long a node sends no alert after its sentinel has started, because the other nodes may still be booting."""
-MAX_SENDING_NODES: Final = 2
+MAX_ALERT_SENDERS: Final = 2
 MAX_LISTED_NAMES: Final = 8
 
 
@@ -56,7 +56,7 @@ class LocalAlertState(Value, frozen=True, kw_only=True):
         if not self.is_open:
             return LocalAlertState(alerts=self.alerts)
         since_s = now_s if self.healthy_since_s is None else min(self.healthy_since_s, now_s)
-        if now_s - since_s < RESOLVE_AFTER_S:
+        if now_s - since_s < ALERT_RESOLVE_DELAY_S:
             return LocalAlertState(healthy_since_s=since_s, alerts=self.alerts)
         return LocalAlertState(alerts=(*self.alerts[:-1], replace(self.alerts[-1], ended_s=wall_s - (now_s - since_s))))
 
@@ -89,7 +89,7 @@ class LocalAlertState(Value, frozen=True, kw_only=True):
 
 
 def _accepts_local_alerts(receiver: AlertReceiver) -> bool:
-    return passes_filters(receiver, CANNOT_REPORT_ALERT_KIND, "error")  # ignore `since_s`: the clock can be wrong
+    return passes_filters(receiver, STORE_UNREACHABLE_ALERT_KIND, "error")  # ignore `since_s`: the clock can be wrong
 
 
 def _awaits_end(delivery: AlertDeliveryState) -> bool:
@@ -99,7 +99,7 @@ def _awaits_end(delivery: AlertDeliveryState) -> bool:
 def is_alert_sender(node: int, heard: Iterable[Heard], stalled_daemons: Collection[int]) -> bool:
     """Return True if this node is among the lowest-numbered reachable nodes that are able to send alerts."""
     lower = {one.peer.node for one in heard if one.peer.node < node and not one.silent}
-    return len(lower.difference(stalled_daemons)) < MAX_SENDING_NODES
+    return len(lower.difference(stalled_daemons)) < MAX_ALERT_SENDERS
 
 
 def has_coordinator(report: Report | None) -> bool:

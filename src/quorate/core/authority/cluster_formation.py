@@ -198,7 +198,7 @@ class ClusterFormation:
             KeyUnchanged(keys.member_key(old.record.node), old.revision),
         )
         if old.record.suspicion is not None:
-            if context.commit(purposes.SuspectBeforeForming(old.record.incarnation), guards, ()):
+            if context.commit(purposes.SuspectOldCoordinator(old.record.incarnation), guards, ()):
                 self._adopting = old.revision
             return
         self._count += 1
@@ -207,7 +207,7 @@ class ClusterFormation:
             id=f"{context.incarnation}.f{self._count}", author=context.node, epoch=coordinator.record.epoch
         )
         suspected = replace(record, suspicion=suspicion)
-        if context.commit(purposes.SuspectBeforeForming(old.record.incarnation), guards, (member_put_op(suspected),)):
+        if context.commit(purposes.SuspectOldCoordinator(old.record.incarnation), guards, (member_put_op(suspected),)):
             self._adopting = 0
 
     def _commit(
@@ -270,7 +270,7 @@ class ClusterFormation:
 
     def handle_outcome(
         self,
-        purpose: purposes.SuspectBeforeForming | purposes.FormCluster | purposes.CancelFormCluster,
+        purpose: purposes.SuspectOldCoordinator | purposes.FormCluster | purposes.CancelFormCluster,
         outcome: Outcome,
         now: float,
     ) -> None:
@@ -280,7 +280,9 @@ class ClusterFormation:
         marked as suspected. Until then, the coordinator could still renew its lease (rule 5).
         """
         match outcome:
-            case ResponseOutcome(result=CommitResult() as result) if isinstance(purpose, purposes.SuspectBeforeForming):
+            case ResponseOutcome(result=CommitResult() as result) if isinstance(
+                purpose, purposes.SuspectOldCoordinator
+            ):
                 if (
                     result.succeeded
                     and self._suspected is not None

@@ -11,19 +11,19 @@ from collections.abc import Mapping
 from quorate.model.base import LocalValue
 
 
-class ResignRemedy(LocalValue):
+class ResignAsCoordinator(LocalValue):
     """Remedy for a partial partition: the coordinator hands its role to a better connected node."""
 
     to: int
 
 
-class ExpelRemedy(LocalValue):
+class ExpelNodes(LocalValue):
     """Remedy for a partial partition: the nodes outside the largest fully connected set must leave."""
 
     nodes: tuple[int, ...]
 
 
-PartitionRemedy = ResignRemedy | ExpelRemedy
+PartitionRemedy = ResignAsCoordinator | ExpelNodes
 
 
 def symmetric_adjacency(rows: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]]:
@@ -73,7 +73,7 @@ def _largest_in_part(nodes: set[int], pairs: Mapping[int, frozenset[int]], coord
     return frozenset(-node for node in best[2])
 
 
-def choose_remedy(
+def choose_partition_remedy(
     coordinator: int, up: frozenset[int], rows: Mapping[int, frozenset[int]], written: Mapping[int, frozenset[int]]
 ) -> PartitionRemedy | None:
     """Decide whether a partial partition makes the coordinator resign or expel nodes; None for neither.
@@ -96,11 +96,11 @@ def choose_remedy(
         return None
     for node in sorted(up - {coordinator}):
         if others[node] <= pairs.get(node, frozenset()):
-            return ResignRemedy(node)
+            return ResignAsCoordinator(node)
     kept = maximum_clique(up, pairs, coordinator)
     if coordinator not in kept:
-        return ResignRemedy(min(kept))
-    return ExpelRemedy(tuple(sorted(up - kept)))
+        return ResignAsCoordinator(min(kept))
+    return ExpelNodes(tuple(sorted(up - kept)))
 
 
 def _connected_component(coordinator: int, pairs: Mapping[int, frozenset[int]]) -> frozenset[int]:
@@ -119,7 +119,7 @@ def _written_pairs(not_heard: frozenset[int], written: Mapping[int, frozenset[in
 
 def _remedy_if_most_unreachable(
     coordinator: int, up: frozenset[int], heard: int, written: Mapping[int, frozenset[int]]
-) -> ResignRemedy | None:
+) -> ResignAsCoordinator | None:
     """Decide whether the coordinator resigns, given that it can reach fewer than half of the other nodes.
 
     It resigns only in favor of a node that, according to etcd, exchanges heartbeats with at least half of the others.
@@ -131,4 +131,4 @@ def _remedy_if_most_unreachable(
         mutual = sum(1 for other in row if node in written.get(other, frozenset()))
         if mutual > maximum and 2 * mutual >= len(up) - 1:
             best, maximum = node, mutual
-    return ResignRemedy(best) if best else None
+    return ResignAsCoordinator(best) if best else None

@@ -7,7 +7,12 @@ from __future__ import annotations
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.connectivity import ExpelRemedy, PartitionRemedy, ResignRemedy, choose_remedy
+from quorate.core.authority.connectivity import (
+    ExpelNodes,
+    PartitionRemedy,
+    ResignAsCoordinator,
+    choose_partition_remedy,
+)
 from quorate.core.authority.messages import Peer
 from quorate.core.authority.step_context import StepContext, coordinator_put_op
 from quorate.model import keys
@@ -52,12 +57,12 @@ class CoordinatorHandover:
         if self._is_healing(context, up) or not (lasting or any(peer.node in up for peer in cut_off)):
             return ()
         match self._remedy(context, up):
-            case ResignRemedy(to=to):
+            case ResignAsCoordinator(to=to):
                 context.log_rule(12, "resign to a better connected node", to)
                 self.resigned_epoch, self._successor = context.view.epoch, to
                 context.schedule(context.now)
                 return ()
-            case ExpelRemedy(nodes=nodes):
+            case ExpelNodes(nodes=nodes):
                 return nodes
             case None:
                 return ()
@@ -84,7 +89,7 @@ class CoordinatorHandover:
         # A suspected node may be dead, so what it wrote may be stale. The coordinator does not resign in its favor
         # before it has cleared the suspicion.
         written |= {n: frozenset() for n, known in context.view.up().items() if known.record.suspicion is not None}
-        return choose_remedy(node, up, rows, written)
+        return choose_partition_remedy(node, up, rows, written)
 
     def take_over(self, context: StepContext, known: Versioned[CoordinatorRecord], why: str) -> None:
         """Make this node the coordinator, with the next epoch (term number; rule 12).

@@ -37,7 +37,7 @@ IMMEDIATE_TAKEOVER_NODES = 2
 """How many nodes start a takeover immediately when the coordinator fails. Two, in case one is faulty."""
 
 
-def stagger_delay_s(context: StepContext, coordinator: int) -> float:
+def takeover_stagger_s(context: StepContext, coordinator: int) -> float:
     """Return how long this node waits before it marks the coordinator as suspected in etcd (decision 0269).
 
     The nodes use different delays, because only one write can succeed, and the others would only add load to etcd.
@@ -212,7 +212,7 @@ class FailureDetector:
                     return
             suspicion.written_revision, suspicion.wait_began_at = 0, 0.0
         if not suspicion.written_revision:
-            turn_at = suspicion.began_at + (stagger_delay_s(context, peer.node) if takeover else 0.0)
+            turn_at = suspicion.began_at + (takeover_stagger_s(context, peer.node) if takeover else 0.0)
             if context.now < turn_at:
                 context.schedule(turn_at)
             else:

@@ -108,9 +108,9 @@ class LeaseState:
     ending_s: float
 
 
-ACTIVE_PHASES: Final = (LeasePhase.GRANTED, LeasePhase.SUSPENDING, LeasePhase.SUSPENDED, LeasePhase.TERMINATING)
+PHASES_WITH_RESOURCES: Final = (LeasePhase.GRANTED, LeasePhase.SUSPENDING, LeasePhase.SUSPENDED, LeasePhase.TERMINATING)
 """The phases in which resources of the current incarnation can exist."""
-REVOKED_PHASES: Final = (LeasePhase.NONE, LeasePhase.TERMINATING, LeasePhase.ENDED)
+NON_RENEWABLE_PHASES: Final = (LeasePhase.NONE, LeasePhase.TERMINATING, LeasePhase.ENDED)
 """The phases in which no message can grant or renew a lease."""
 
 
@@ -180,7 +180,7 @@ class Lease:
     @property
     def revoked(self) -> bool:
         """True if the lease can no longer be granted or renewed until the node joins the cluster anew (rule 10)."""
-        return self.phase in REVOKED_PHASES
+        return self.phase in NON_RENEWABLE_PHASES
 
     def is_valid(self, now: float) -> bool:
         """Return True if the lease is granted and unexpired at `now`, so that resources may run (rule 1)."""
@@ -188,7 +188,7 @@ class Lease:
 
     def is_safe(self, now: float) -> bool:
         """Return True if nothing runs without a lease: the lease is valid, or no resource can run."""
-        return self.is_valid(now) or self.phase not in ACTIVE_PHASES or self.phase is LeasePhase.SUSPENDED
+        return self.is_valid(now) or self.phase not in PHASES_WITH_RESOURCES or self.phase is LeasePhase.SUSPENDED
 
     def is_valid_or_suspended(self, now: float) -> bool:
         """Return True if the lease is valid, or has expired and the groups are or will be frozen, not stopped."""
@@ -285,7 +285,7 @@ class Lease:
         previous = self.order.incarnation
         if order.incarnation == "" and previous != "":
             return ()  # a daemon that does not know this node's incarnation yet cannot give orders about it
-        if order.incarnation != previous and self.phase in ACTIVE_PHASES:
+        if order.incarnation != previous and self.phase in PHASES_WITH_RESOURCES:
             self._next_order = order
             return self._revoke("the daemon asks for a new incarnation", now)
         # The sentinel learned a newer epoch from a coordinator's heartbeat, and the daemon does not know it yet.

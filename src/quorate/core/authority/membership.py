@@ -398,7 +398,7 @@ class Membership:
                 self._tasks.suspicions.handle_outcome(purpose, outcome, now)
             case purposes.AdmitNode() | purposes.WithdrawAdmission():
                 self._tasks.admissions.handle_outcome(purpose.node, outcome)
-            case purposes.SuspectBeforeForming() | purposes.FormCluster() | purposes.CancelFormCluster():
+            case purposes.SuspectOldCoordinator() | purposes.FormCluster() | purposes.CancelFormCluster():
                 self._tasks.formation.handle_outcome(purpose, outcome, now)
             case purposes.RenewLease() | purposes.ClearSuspicion():
                 if isinstance(outcome, ResponseOutcome):

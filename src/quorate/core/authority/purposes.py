@@ -63,7 +63,7 @@ class WithdrawAdmission(LocalValue):
     node: int
 
 
-class SuspectBeforeForming(LocalValue):
+class SuspectOldCoordinator(LocalValue):
     """Tag of the etcd write that marks the previous coordinator as suspected, before cluster formation."""
 
     incarnation: str
@@ -89,7 +89,7 @@ MembershipPurpose = (
     | CancelDeclareDown
     | AdmitNode
     | WithdrawAdmission
-    | SuspectBeforeForming
+    | SuspectOldCoordinator
     | FormCluster
     | CancelFormCluster
 )

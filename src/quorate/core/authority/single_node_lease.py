@@ -16,7 +16,7 @@ SINGLE_NODE_LEASE_S: Final = 5.0
 """Minimum lease duration on the only node that is up. On a busy machine, an etcd restart has taken 3.8 s."""
 
 
-def depends_on_store(view: AuthorityView) -> bool:
+def renewal_needs_store(view: AuthorityView) -> bool:
     """Return True if leases can be renewed only through etcd, and not by heartbeat acks (rule 4)."""
     up = view.up()
     return len(up) == 1 or not view.is_needed_for_quorum(up)
@@ -32,7 +32,7 @@ class SingleNodeLease:
 
     def wanted(self, context: StepContext, usual: LeaseTimes) -> LeaseTimes:
         """Return the `usual` lease times, or longer ones if only etcd can renew the lease."""
-        if self._stays_alone(context) or (self.members_restart and depends_on_store(context.view)):
+        if self._stays_alone(context) or (self.members_restart and renewal_needs_store(context.view)):
             return usual.longest(LeaseTimes(SINGLE_NODE_LEASE_S, usual.ending_s))
         return usual
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
-IDLE_SUSPENSION_TIMEOUT_S: Final = 60.0
+IDLE_NODE_LEASE_GRACE_S: Final = 60.0
 """How long a node without any group keeps its incarnation after its lease has expired, in seconds.
 
 With its incarnation, the node can still acknowledge the coordinator, so that the others can resume without the store
@@ -47,7 +47,7 @@ class Suspension:
 
     def deadline(self, limits: SuspendLimitsByGroup) -> float:
         """Return when the next frozen group reaches its time limit, or the suspension as a whole times out."""
-        first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_SUSPENSION_TIMEOUT_S)
+        first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_NODE_LEASE_GRACE_S)
         return first if self.settle_by is None else min(first, self.settle_by)
 
     def groups_within_limit(self, limits: SuspendLimitsByGroup, now: float) -> frozenset[str]:
@@ -60,4 +60,4 @@ class Suspension:
 
     def is_over(self, now: float) -> bool:
         """Return True if no frozen group is left. On a node that had no groups, a grace period must also pass."""
-        return not self.groups and (not self.is_idle or now >= self.since + IDLE_SUSPENSION_TIMEOUT_S)
+        return not self.groups and (not self.is_idle or now >= self.since + IDLE_NODE_LEASE_GRACE_S)

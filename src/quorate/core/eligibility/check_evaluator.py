@@ -6,7 +6,7 @@ passes here (decision 0252).
 
 from __future__ import annotations
 
-from quorate.core.eligibility.checks import check_report
+from quorate.core.eligibility.checks import node_check_report
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.cluster.checks import CheckReport, CheckSpec, CheckState
@@ -17,7 +17,7 @@ class CheckEvaluator:
 
     def __init__(self, view: ClusterView, spec: CheckSpec, node: int, incarnation: str) -> None:
         self._view, self._spec, self._node, self._incarnation = view, spec, node, incarnation
-        known = check_report(view, spec.name, node)
+        known = node_check_report(view, spec.name, node)
         self._result = known.record if known is not None else None  # in case only the daemon has restarted
         self._failures = 0
         self._good_since_s: float | None = None
@@ -58,7 +58,7 @@ class CheckEvaluator:
 
     def report_to_write(self) -> CheckReport | None:
         """Return the node check's result if it must be written to etcd now; otherwise None."""
-        own, known = self._result, check_report(self._view, self._spec.name, self._node)
+        own, known = self._result, node_check_report(self._view, self._spec.name, self._node)
         if own is None or known is None or known.record.state != own.state:
             return own
         asked, told = self._last_peer_failure_revision(), known.record.tried_at_revision
@@ -73,5 +73,5 @@ class CheckEvaluator:
             for node, one in self._view.check_reports.get(name.casefold(), {}).items()
             if one.record.state == "failed"
         )
-        valid = (check_report(self._view, name, node) for node in failed if node != self._node)
+        valid = (node_check_report(self._view, name, node) for node in failed if node != self._node)
         return max((known.revision for known in valid if known is not None), default=0)

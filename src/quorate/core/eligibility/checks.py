@@ -11,7 +11,7 @@ from quorate.model.cluster.checks import CheckReport
 from quorate.model.resources.workload import GroupSpec, Reason
 
 
-def missing_label(view: ClusterView, labels: tuple[str, ...], node: int) -> Reason | None:
+def missing_label_reason(view: ClusterView, labels: tuple[str, ...], node: int) -> Reason | None:
     """Return a reason that names the first of `labels` that the node lacks; None if it has all."""
     known = view.nodes.get(node)
     current = {label.casefold() for label in known.record.labels} if known is not None else set[str]()
@@ -19,7 +19,7 @@ def missing_label(view: ClusterView, labels: tuple[str, ...], node: int) -> Reas
     return None if lacking is None else Reason(code="label_missing", node=node, subject=lacking)
 
 
-def check_report(view: ClusterView, check: str, node: int) -> Versioned[CheckReport] | None:
+def node_check_report(view: ClusterView, check: str, node: int) -> Versioned[CheckReport] | None:
     """Return a live node's result for a node check; None if there is none, or it is stale."""
     spec, member = view.checks.get(check.casefold()), view.authority.members.get(node)
     known = view.check_reports.get(check.casefold(), {}).get(node)
@@ -30,11 +30,11 @@ def check_report(view: ClusterView, check: str, node: int) -> Versioned[CheckRep
 
 def failed_check_reports(view: ClusterView, group: GroupSpec, node: int) -> dict[str, Versioned[CheckReport]]:
     """Return the failed results on `node` of the node checks that the group requires, by check name."""
-    found = ((check, check_report(view, check, node)) for check in group.needs_checks)
+    found = ((check, node_check_report(view, check, node)) for check in group.needs_checks)
     return {check: known for check, known in found if known is not None and known.record.state == "failed"}
 
 
-def check_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
+def node_check_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
     """Return the most severe reason why `node` does not pass the group's node checks; None if it passes all."""
     return max(_obstacles(view, group, node), key=lambda reason: reason.code == "check_failed", default=None)
 
@@ -42,7 +42,7 @@ def check_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | N
 def _obstacles(view: ClusterView, group: GroupSpec, node: int) -> list[Reason]:
     found: list[Reason] = []
     for check in group.needs_checks:
-        known = check_report(view, check, node)
+        known = node_check_report(view, check, node)
         if known is None:
             found.append(Reason(code="check_awaited", node=node, subject=check))
         elif known.record.state == "recovering":
@@ -67,11 +67,11 @@ def checks_fixed_by_move(
 
 def has_passed_since_failure(view: ClusterView, gain: Reason, other: int) -> bool:
     """Return True if the node `other` has rerun and passed a check since it learned of the failure `gain`."""
-    failed, passed = (check_report(view, gain.subject, node) for node in (gain.node, other))
+    failed, passed = (node_check_report(view, gain.subject, node) for node in (gain.node, other))
     return failed is not None and passed is not None and passed.record.tried_at_revision >= failed.revision
 
 
-def check_penalty(view: ClusterView, group: GroupSpec, node: int) -> int:
+def node_check_penalty(view: ClusterView, group: GroupSpec, node: int) -> int:
     """Return a node's placement penalty: 2 per failed node check, plus 1 if any check is recovering or unreported.
 
     Unreported checks do not count on the group's owner. Otherwise the first node to report after a cold start would get

@@ -6,7 +6,7 @@ from quorate.core.failover.clones import decide_instances
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import requirements_of, violated_constraint
 from quorate.core.placement.state import PlacementState
-from quorate.core.view.clones import healthy_instance_nodes, instance_health, instance_obstacle
+from quorate.core.view.clones import clone_dependency_obstacle, healthy_instance_nodes, instance_health
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_reason, node_name
@@ -78,7 +78,7 @@ def _is_broken(view: ClusterView, instance: str) -> bool:
     return health == "failed" or any(one.awaits_node_check or (one.awaits_check and one.failures) for one in reports)
 
 
-def describe_withdrawal(view: ClusterView, name: str, why: Reason) -> str:
+def describe_kept_offline(view: ClusterView, name: str, why: Reason) -> str:
     """Describe why an instance of a cloned group keeps its resource `name` offline ("withdrawn")."""
     return f"resource {name} is withdrawn: {format_reason(view, why)}"
 
@@ -101,9 +101,9 @@ def _describe_instance_problem(view: ClusterView, group: GroupSpec, instance: st
         return f"resource {stopped[0]} is stopped on request"
     for resource, report in status.resources.items() if status is not None else ():
         if resource in members and report.withdrawn is not None and report.awaits_node_check:
-            return describe_withdrawal(view, members[resource].name, report.withdrawn)
+            return describe_kept_offline(view, members[resource].name, report.withdrawn)
         if resource in members and (detail := _error_of(report)):
             return f"resource {members[resource].name} on {node_name(view, now.owner)}: {detail.removesuffix('.')}"
-    lacking = instance_obstacle(view, group, now.owner)
+    lacking = clone_dependency_obstacle(view, group, now.owner)
     reasons = now.reasons if now.phase == "hold" else waits or ([lacking] if lacking is not None else [])
     return "; ".join(format_reason(view, reason) for reason in reasons)

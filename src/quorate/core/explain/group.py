@@ -9,9 +9,9 @@ import math
 import shlex
 from collections.abc import Mapping
 
-from quorate.core.eligibility.checks import check_obstacle
+from quorate.core.eligibility.checks import node_check_obstacle
 from quorate.core.eligibility.missing_types import type_version_skew
-from quorate.core.explain.clones import describe_instances, describe_withdrawal
+from quorate.core.explain.clones import describe_instances, describe_kept_offline
 from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.health_check import describe_check_state, failing_check_remedy
 from quorate.core.explain.pending_decision import pending_decisions_of
@@ -36,7 +36,7 @@ from quorate.core.failover.failover_limits import (
 )
 from quorate.core.failover.initial_data import CREATING_DATA_MESSAGE, initial_data_wait_reason, is_creating_initial_data
 from quorate.core.failover.lost_owner import cold_start_wait
-from quorate.core.failover.on_hold import HOLD_SETTING_CODES
+from quorate.core.failover.on_hold import NO_AUTOSTART_REASON_CODES
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.group_run.probation import is_on_probation
 from quorate.core.placement.choose import placement_violation, rank_nodes
@@ -407,7 +407,7 @@ def _explain_hold(
         ends = [format_reason(placement_state.view, one) for one in assignment.reasons]
         return [*sentences, *ends], [*remedies, f"quorate group start {shlex.quote(group.name)}"]
     if settings := [
-        format_reason(placement_state.view, one) for one in assignment.reasons if one.code in HOLD_SETTING_CODES
+        format_reason(placement_state.view, one) for one in assignment.reasons if one.code in NO_AUTOSTART_REASON_CODES
     ]:
         return [*sentences, *settings], [*remedies, f"quorate group start {shlex.quote(group.name)}"]
     _explain_placement(placement_state, group, sentences, remedies)
@@ -461,7 +461,7 @@ def _explain_resource(
         return (f"resource {resource.name} is stopped on request",), (f"quorate resource start {own}",)
     if state is not None and (why := state.withdrawn) is not None:
         repair = f"repair what the check reports: quorate node check list {shlex.quote(why.subject)}"
-        return (describe_withdrawal(view, resource.name, why),), (repair,) if state.awaits_node_check else ()
+        return (describe_kept_offline(view, resource.name, why),), (repair,) if state.awaits_node_check else ()
     if (state is None or state.state == "offline") and is_creating_initial_data(view, resource):
         return (f"resource {resource.name} is new, and {CREATING_DATA_MESSAGE}",), ("wait: it then starts by itself",)
     statements, it = [_resource_text(view, resource.name, resource.id, group.id, state)], resource.name
@@ -583,7 +583,7 @@ def _node_ranks(
         if rank and node != owner and reason is not None and reason.code == "by_number":
             reason = failures.get(node, reason)  # an earlier failure there makes the node a worse choice
         text = [format_reason(view, reason)] if reason is not None else []
-        if rank and (failing := check_obstacle(view, group, node)) is not None and failing != reason:
+        if rank and (failing := node_check_obstacle(view, group, node)) is not None and failing != reason:
             text.append(format_reason(view, failing))
         versions = view.types[node].record.versions if node in view.types else {}
         text += [f"has version {versions[name]} of the resource type {name}" for name in differing if name in versions]

@@ -13,7 +13,7 @@ from quorate.model.resources.probation import health_check_digest
 from quorate.model.resources.workload import ResourceSpec, ResourceStatus
 
 
-def check_result(spec: ResourceSpec, status: ResourceStatus) -> HealthCheckResult | None:
+def health_check_result(spec: ResourceSpec, status: ResourceStatus) -> HealthCheckResult | None:
     """Return the result of the resource's current health check; None if the owner has not reported one."""
     result = status.flags.check
     return result if result is not None and result.check_id == health_check_digest(spec) else None
@@ -21,7 +21,7 @@ def check_result(spec: ResourceSpec, status: ResourceStatus) -> HealthCheckResul
 
 def describe_check_state(spec: ResourceSpec, status: ResourceStatus) -> str:
     """Return the state of the health check as a phrase that can follow its name; empty if there is no check."""
-    result = check_result(spec, status)
+    result = health_check_result(spec, status)
     if not spec.health_check:
         return ""
     if result is None:
@@ -38,15 +38,15 @@ def failing_check_remedy(view: ClusterView, spec: ResourceSpec, status: Resource
     name = view.resource_name(
         view.resources[strip_instance_suffix(spec.id)].record
     )  # all instances have the same settings
-    command, result = f"quorate resource set {shlex.quote(name)}", check_result(spec, status)
+    command, result = f"quorate resource set {shlex.quote(name)}", health_check_result(spec, status)
     if result is not None and result.problem.startswith(f"user {spec.health_check_user}: "):
         return f"create the user on every node, or choose another one: {command} --health-check-user USER"
     return f"if the resource works, correct the check: {command} --health-check CHECK"
 
 
-def check_warnings(view: ClusterView, spec: ResourceSpec, status: ResourceStatus) -> list[Problem]:
+def health_check_warnings(view: ClusterView, spec: ResourceSpec, status: ResourceStatus) -> list[Problem]:
     """Return a warning if the health check of an online resource has never passed, and its last attempt failed."""
-    result = check_result(spec, status)
+    result = health_check_result(spec, status)
     if result is None or result.state == "passing" or status.check_is_proven:
         return []
     return [

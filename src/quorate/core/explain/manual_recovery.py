@@ -13,7 +13,7 @@ from quorate.core.explain.remedies import step_to_end_maintenance, steps_to_make
 from quorate.core.explain.replica_remedies import initial_data_remedies, missing_replica_remedies
 from quorate.core.failover.failover_limits import failover_backoff_s, requested_failover_reason
 from quorate.core.failover.initial_data import initial_data_wait_reason
-from quorate.core.failover.on_hold import HOLD_SETTING_CODES
+from quorate.core.failover.on_hold import NO_AUTOSTART_REASON_CODES
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
@@ -22,7 +22,7 @@ from quorate.model.messages.message import with_node_prefix
 from quorate.model.resources.workload import Assignment, GroupSpec
 
 OWNER_REPORT_TIMEOUT_S: Final = 20.0
-ADMIN_BLOCK_CODES: Final = frozenset({"node_paused", "node_draining", "node_in_maintenance"})
+NODE_DISABLED_REASON_CODES: Final = frozenset({"node_paused", "node_draining", "node_in_maintenance"})
 
 
 def manual_recovery_steps(view: ClusterView, group: GroupSpec, wall_s: float) -> list[str]:
@@ -34,7 +34,7 @@ def manual_recovery_steps(view: ClusterView, group: GroupSpec, wall_s: float) ->
         return [step]
     if current.phase == "choose":
         return missing_replica_remedies(view, group, current)
-    if current.phase == "hold" and any(reason.code in HOLD_SETTING_CODES for reason in current.reasons):
+    if current.phase == "hold" and any(reason.code in NO_AUTOSTART_REASON_CODES for reason in current.reasons):
         return [f"start it: quorate group start {name}"]
     if (
         view.owner_is_up(current)
@@ -49,7 +49,7 @@ def manual_recovery_steps(view: ClusterView, group: GroupSpec, wall_s: float) ->
         or requested_failover_reason(view.group_status(current), view.intent(group.id))
     ):
         placement = rank_nodes(view, group, "failover", without=frozenset({current.owner}))
-        closed = [why for why in placement.against if why.code in ADMIN_BLOCK_CODES]
+        closed = [why for why in placement.against if why.code in NODE_DISABLED_REASON_CODES]
         if placement.best is None and closed:
             return steps_to_make_nodes_eligible(PlacementState(view, wall_s), group, closed[:1])
     if current.phase != "run" or not view.owner_is_up(current):

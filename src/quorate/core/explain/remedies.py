@@ -25,7 +25,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.messages.message import with_node_prefix
-from quorate.model.quorum.configuration import QUORUM_RESOURCE_MODELS, QUORUM_RESOURCE_VOTER_ID
+from quorate.model.quorum.configuration import MODELS_WITH_QUORUM_RESOURCE, QUORUM_RESOURCE_VOTER_ID
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupSpec, Reason
 from quorate.model.text.formatting import join_names
@@ -222,7 +222,7 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
     spec, voters = view.quorum_spec, view.authority.voters
     if spec.model == "disk_only":
         return "let the nodes vote, too: quorate quorum set node_and_disk_majority"
-    if spec.model in QUORUM_RESOURCE_MODELS and not spec.votes:
+    if spec.model in MODELS_WITH_QUORUM_RESOURCE and not spec.votes:
         return "wait until the quorum resource votes; if it does not, find the reason: quorate quorum show"
     maximum = LIGHT_WITNESS_VOTERS if spec.model == "light_witness" else MAX_VOTERS
     able = [n for n, known in sorted(view.nodes.items()) if known.record.weight and not known.record.votes]

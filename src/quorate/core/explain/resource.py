@@ -6,8 +6,8 @@ import math
 import shlex
 
 from quorate.core.eligibility.missing_types import type_version_skew
-from quorate.core.explain.clones import describe_withdrawal
-from quorate.core.explain.health_check import check_warnings, describe_check_state, failing_check_remedy
+from quorate.core.explain.clones import describe_kept_offline
+from quorate.core.explain.health_check import describe_check_state, failing_check_remedy, health_check_warnings
 from quorate.core.explain.pending_decision import describe_start_delay
 from quorate.core.failover.failover_limits import next_failover_at_s
 from quorate.core.group_run.probation import known_good_digests
@@ -114,7 +114,7 @@ def _explain_state(
         sentences.append(f"the health check {resource.health_check} {words}")
         remedies += (
             [failing_check_remedy(view, resource, state)]
-            if state.awaits_check or check_warnings(view, resource, state)
+            if state.awaits_check or health_check_warnings(view, resource, state)
             else []
         )
     if state is not None and state.state == "unable_to_stop":
@@ -173,7 +173,7 @@ def _describe_waits(
         )
         return ["its group is on hold"]
     if state is not None and state.withdrawn is not None:
-        sentences.append(describe_withdrawal(view, resource.name, state.withdrawn))
+        sentences.append(describe_kept_offline(view, resource.name, state.withdrawn))
     missing = describe_offline_dependencies(view, resource, status)
     if missing:
         sentences.append(f"it depends on {missing}, which is not online")

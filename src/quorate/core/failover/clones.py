@@ -25,8 +25,13 @@ from quorate.core.failover.maintenance import maintenance_end_s, maintenance_rea
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.placement.choose import Candidate, choose_node, rank_nodes
 from quorate.core.placement.filters import INTER_GROUP_REASON_CODES, requirements_of, violated_constraint
-from quorate.core.placement.state import EVACUATION_CODES, PlacementState
-from quorate.core.view.clones import dependent_group_names, healthy_instance_nodes, instance_health, instance_obstacle
+from quorate.core.placement.state import EVACUATION_REASON_CODES, PlacementState
+from quorate.core.view.clones import (
+    clone_dependency_obstacle,
+    dependent_group_names,
+    healthy_instance_nodes,
+    instance_health,
+)
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
@@ -47,7 +52,7 @@ def decide_instances(placement_state: PlacementState, group: GroupSpec, time: De
     return _ClonePlanner(placement_state, group, assignments, time).result()
 
 
-def may_be_active(view: ClusterView, current: Assignment) -> bool:
+def instance_may_be_active(view: ClusterView, current: Assignment) -> bool:
     """Return True unless the clone instance assigned by `current` is confirmed stopped or its node fenced."""
     if not view.owner_is_up(current):
         return fencing_shortfall(view, current.group) is not None
@@ -60,7 +65,7 @@ def _stop(
 ) -> Decision | None:
     """Return the next decision that removes a clone instance; None while waiting for its stop or for fencing."""
     move = view.intent(current.group).move
-    if not may_be_active(view, current):
+    if not instance_may_be_active(view, current):
         return Decision(current, move, (current.owner,), removes=True)
     if current.phase == "hold" or not view.owner_is_up(current):
         return None
@@ -80,7 +85,7 @@ class _ClonePlanner:
             time,
         )
         self._intent = state.view.intent(group.id)
-        self._free = group.instances - sum(may_be_active(state.view, current) for current in assignments)
+        self._free = group.instances - sum(instance_may_be_active(state.view, current) for current in assignments)
         self._made: dict[int, Decision] = {}
         self._waits: list[Reason] = []
         self._checks_s: list[float] = []
@@ -105,7 +110,7 @@ class _ClonePlanner:
                 and maintenance_reason(view, current.group, current.owner, wall_s) is None
             ):
                 running.append(current)
-        is_stopping = any(now.phase == "hold" and may_be_active(view, now) for now in self._assignments)
+        is_stopping = any(now.phase == "hold" and instance_may_be_active(view, now) for now in self._assignments)
         if self._free > 0:
             self._start(spare)
         elif not is_stopping and not any(not one.removes for one in self._made.values()):
@@ -161,7 +166,7 @@ class _ClonePlanner:
             and current.clear_failures == self._intent.clear_failures
             and is_desired_online(self._intent)
             and self._view.owner_is_up(current)
-            and (barred is None or barred.code not in EVACUATION_CODES)
+            and (barred is None or barred.code not in EVACUATION_REASON_CODES)
             and self._time.wall_s < until_s
             and not is_needed
         )
@@ -185,7 +190,7 @@ class _ClonePlanner:
         view, group, node = self._view, self._group, current.owner
         if node in self._intent.stopped_on:
             return Reason(code="copy_stopped", node=node, subject=group.name)
-        if (barred := self._state.barred.get(node)) is not None and barred.code in EVACUATION_CODES:
+        if (barred := self._state.barred.get(node)) is not None and barred.code in EVACUATION_REASON_CODES:
             return barred
         if maintenance_reason(view, current.group, node, self._time.wall_s) is not None:
             return None
@@ -196,12 +201,12 @@ class _ClonePlanner:
             )
             if unfit is not None:
                 return unfit
-        lacking = instance_obstacle(view, group, node)
+        lacking = clone_dependency_obstacle(view, group, node)
         if lacking is None or lacking.code == "copy_starts":
             return None
         # If no other instance has its dependencies, this one keeps running: a degraded service is better than none.
         is_served = any(
-            instance_obstacle(view, group, other) is None for other in healthy_instance_nodes(view, group.id)
+            clone_dependency_obstacle(view, group, other) is None for other in healthy_instance_nodes(view, group.id)
         )
         return lacking if is_served else None
 
@@ -272,13 +277,13 @@ def move_to_required_instances(
     instance that is only restarting causes no move.
     """
     view = placement_state.view
-    why = instance_obstacle(view, group, current.owner) if is_desired_online(view.intent(group.id)) else None
+    why = clone_dependency_obstacle(view, group, current.owner) if is_desired_online(view.intent(group.id)) else None
     if why is None or why.code == "copy_starts":
         return None
     if group.locked_from_moving:
         return DecisionResult(waits=(why, Reason(code="locked_from_moving")))
     best, against = choose_node(placement_state, group, "move", owner=current.owner, without=frozenset({current.owner}))
-    if best is None or instance_obstacle(view, group, best.node) is not None:
+    if best is None or clone_dependency_obstacle(view, group, best.node) is not None:
         others = (one for one in against if one.node != current.owner)
         return DecisionResult(waits=(why, Reason(code="nowhere_to_go"), *others))
     made = stop_assignment(current, best.node, "followed", (why, best.reason), time)

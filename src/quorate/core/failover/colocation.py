@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Final
 
-from quorate.core.eligibility.checks import check_penalty
+from quorate.core.eligibility.checks import node_check_penalty
 from quorate.core.failover.decision import Decision, DecisionResult, incarnation_of, stop_assignment
 from quorate.core.failover.failover_limits import failed_node_retry_at_s
 from quorate.core.failover.maintenance import maintenance_reason
@@ -91,4 +91,4 @@ def _is_as_good(state: PlacementState, group: GroupSpec, node: int, time: Decisi
     view, current = state.view, state.view.assignments[group.id].record
     has_failed = Reason(code="failed_there", node=node, detail=incarnation_of(view, node)) in current.no_failback_to
     pauses = has_failed and time.wall_s < failed_node_retry_at_s(view, group, current, time)
-    return not pauses and check_penalty(view, group, node) <= check_penalty(view, group, current.owner)
+    return not pauses and node_check_penalty(view, group, node) <= node_check_penalty(view, group, current.owner)

@@ -14,7 +14,7 @@ from __future__ import annotations
 import math
 from functools import partial
 
-from quorate.core.eligibility.checks import check_obstacle
+from quorate.core.eligibility.checks import node_check_obstacle
 from quorate.core.failover import failback as returning
 from quorate.core.failover.clones import decide_instances, move_to_required_instances
 from quorate.core.failover.colocation import move_with_colocated_groups
@@ -55,7 +55,7 @@ from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.ranking import PlacementMode
-from quorate.core.placement.readers import has_source_primary, reads_replicas
+from quorate.core.placement.readers import hosts_upstream_primary, needs_local_read_replica
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -149,16 +149,16 @@ def _follow_others(
     A group that reads from replicas moves if its node has no replica, or now has the primary. A group that cannot move
     keeps running.
     """
-    reads = reads_replicas(placement_state.view, group)
+    reads = needs_local_read_replica(placement_state.view, group)
     if not (group.affinity_enforced or reads) or group.locked_from_moving:
         return None
     found = placement_violation(placement_state, group, current.owner)
-    if found is None and reads and has_source_primary(placement_state.view, group, current.owner):
+    if found is None and reads and hosts_upstream_primary(placement_state.view, group, current.owner):
         found = Reason(code="beside_primary", node=current.owner, subject=group.reads_from)
     if found is None or found.code not in {"companions_elsewhere", "no_replica_to_read", "beside_primary"}:
         return None
     best, against = choose_node(placement_state, group, "move", owner=current.owner, without=frozenset({current.owner}))
-    if found.code == "beside_primary" and (best is None or check_obstacle(placement_state.view, group, best.node)):
+    if found.code == "beside_primary" and (best is None or node_check_obstacle(placement_state.view, group, best.node)):
         return None  # it may stay there
     if best is None:
         return DecisionResult(

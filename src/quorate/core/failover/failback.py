@@ -6,7 +6,7 @@ target node has been up for some time.
 
 from __future__ import annotations
 
-from quorate.core.eligibility.checks import check_obstacle
+from quorate.core.eligibility.checks import node_check_obstacle
 from quorate.core.failover.decision import NO_CHANGE, DecisionResult, assignment_result, incarnation_of, stop_assignment
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import INTER_GROUP_REASON_CODES, anti_affinity_conflict
@@ -41,7 +41,7 @@ def decide_failback(
     for rank, node in enumerate(group.preferred_owners, 1):
         if node == current.owner:
             break
-        if node in stay or check_obstacle(placement_state.view, group, node) is not None:
+        if node in stay or node_check_obstacle(placement_state.view, group, node) is not None:
             continue
         found = placement_violation(placement_state, group, node) or anti_affinity_conflict(
             placement_state, group, node
@@ -110,7 +110,7 @@ def _after_drain(
     home = current.drained_from
     if not home or home == current.owner or not placement_state.view.node_intent(home).failback_after_drain:
         return None, None
-    found = placement_violation(placement_state, group, home) or check_obstacle(placement_state.view, group, home)
+    found = placement_violation(placement_state, group, home) or node_check_obstacle(placement_state.view, group, home)
     if found is not None:
         return None, found
     made = stop_assignment(current, home, "failback", (Reason(code="drain_over", node=home),), decision_time)

@@ -10,10 +10,10 @@ import math
 from functools import partial
 
 from quorate.core.eligibility.checks import (
-    check_obstacle,
     checks_fixed_by_move,
     failed_check_reports,
     has_passed_since_failure,
+    node_check_obstacle,
 )
 from quorate.core.failover.colocation import move_with_colocated_groups
 from quorate.core.failover.decision import DecisionResult, assignment_result, incarnation_of, stop_assignment
@@ -31,7 +31,7 @@ def move_off_failing_node(
 ) -> DecisionResult | None:
     """Move a healthy group off an owner that fails a node check (such as a ping); None if no node is better."""
     view = placement_state.view
-    why = check_obstacle(view, group, current.owner) if failed_check_reports(view, group, current.owner) else None
+    why = node_check_obstacle(view, group, current.owner) if failed_check_reports(view, group, current.owner) else None
     if why is None or group.locked_from_moving:
         return None
     leave = partial(_leave, placement_state, current, why, decision_time)

@@ -29,7 +29,7 @@ def failover_limit(view: ClusterView, group: GroupSpec) -> int:
     return group.failover_threshold if group.failover_threshold is not None else max(len(view.nodes) - 1, 0)
 
 
-def uncleared_failovers(view: ClusterView, current: Assignment) -> tuple[float, ...]:
+def failovers_since_reset(view: ClusterView, current: Assignment) -> tuple[float, ...]:
     """Return the wall-clock times of a group's failovers since a user last cleared its failures."""
     return current.failovers if current.clear_failures == view.intent(current.group).clear_failures else ()
 
@@ -39,7 +39,7 @@ def recent_failovers(view: ClusterView, group: GroupSpec, current: Assignment, t
     period_s = group.failover_period_h * 3600
     return tuple(
         at
-        for at in uncleared_failovers(view, current)
+        for at in failovers_since_reset(view, current)
         if not period_s or time.wall_s - time.clamp_to_past(at) < period_s
     )
 

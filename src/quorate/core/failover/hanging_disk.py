@@ -16,7 +16,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.resources.workload import is_desired_online
 
-RESET_DELAY_S: Final = 15.0
+NODE_RESET_DELAY_S: Final = 15.0
 """Seconds between a node's report of a hung disk and its reset. If the array hangs, other nodes report meanwhile."""
 
 

@@ -19,7 +19,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, is_desired_online
 
-ADMISSION_TIMEOUT_S: Final = 10.0
+JOINING_NODE_WAIT_S: Final = 10.0
 """Seconds after which groups stop waiting for a node that asks to be admitted.
 
 Normally a node is up within a second of its join request. If it is not up after 10 s, its heartbeats are blocked, or
@@ -109,11 +109,11 @@ def cold_start_wait(
     node = group.preferred_owners[0] if group.preferred_owners else current.owner
     delay_s: float = cluster.record.cluster_group_wait_delay_s
     if formed.record.machine_kept_running:
-        delay_s = min(delay_s, ADMISSION_TIMEOUT_S)  # every live node joins immediately, because it need not boot
+        delay_s = min(delay_s, JOINING_NODE_WAIT_S)  # every live node joins immediately, because it need not boot
     until_s = next_check_s = decision_time.clamp_to_past(formed.record.at_s) + delay_s
     joining_since_s = decision_time.joining_since_s.get(node)
     if joining_since_s is not None:
-        until_s = min(until_s, joining_since_s + ADMISSION_TIMEOUT_S)
+        until_s = min(until_s, joining_since_s + JOINING_NODE_WAIT_S)
         # Poll: if the node's heartbeats are blocked, no change in the store triggers a new decision.
         next_check_s = min(until_s, decision_time.wall_s + 1.0)
     if is_blocked_from_joining(view, node):

@@ -16,7 +16,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, is_desired_online
 
-HOLD_SETTING_CODES: Final = frozenset({"priority_zero", "cold_start_off", "all_stay_offline"})
+NO_AUTOSTART_REASON_CODES: Final = frozenset({"priority_zero", "cold_start_off", "all_stay_offline"})
 """Reason codes of settings that keep a group stopped (on hold) until a user starts it."""
 
 
@@ -58,7 +58,7 @@ def decide_held_group(
             current.owner,
         )
     by_hand = intent.clear_failures != current.clear_failures  # a user started the group after it was put on hold
-    setting = next((reason for reason in current.reasons if reason.code in HOLD_SETTING_CODES), None)
+    setting = next((reason for reason in current.reasons if reason.code in NO_AUTOSTART_REASON_CODES), None)
     if setting is not None and not by_hand:
         return DecisionResult(waits=(setting,))
     if status is None or not status.stopped:

@@ -37,7 +37,7 @@ from quorate.core.replication.primary_election import (
     missing_reports,
     most_advanced_node,
     with_new_primary,
-    without_discarded,
+    without_discarded_replicas,
     without_never_primary,
 )
 from quorate.core.view.cluster_view import ClusterView
@@ -156,7 +156,7 @@ def _with_newest_replica(
     others = {node: position for node, position in positions.items() if node != current.owner}
     if current.cause == "returned" and others and not missing_reports(found.record, others):
         positions = others  # the failed primary can be the newest, although it has acknowledged nothing that they lack
-    positions = positions if accepted is not None else without_discarded(found.record, positions)
+    positions = positions if accepted is not None else without_discarded_replicas(found.record, positions)
     top = max(positions.values())
     against = {
         node: placement_violation(placement_state, group, node)

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.core.placement.replicas import has_replica
-from quorate.core.replication.primary_election import MissingReports, missing_reports, reported_positions
+from quorate.core.replication.primary_election import MissingPositionReports, missing_reports, reported_positions
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import node_name
@@ -14,7 +14,7 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.replication import ReplicaStatus, ReplicationPosition, ReplicationRecord
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
-REPORT_TIMEOUT_S: Final = 30.0
+POSITION_REPORT_TIMEOUT_S: Final = 30.0
 """How long a primary election waits for a replica on a live node to report its replication position.
 
 A replica reports within a second. After a crash of its machine it needs longer, because it first replays its log."""
@@ -32,7 +32,7 @@ class ReplicaReports(LocalValue, kw_only=True):
     spec: ResourceSpec
     record: ReplicationRecord
     positions: Mapping[int, ReplicationPosition]
-    missing: tuple[MissingReports, ...]
+    missing: tuple[MissingPositionReports, ...]
     """The reports that are missing before a primary with every acknowledged change can be chosen."""
 
 
@@ -53,7 +53,7 @@ def replica_reports(view: ClusterView, current: Assignment) -> ReplicaReports | 
     positions = reported_positions(replica_statuses(view, spec.id), known.record, current.number)
     missing = missing_reports(known.record, positions)
     if not positions and not missing:
-        missing = (MissingReports(primary=current.owner, nodes=(), needed=0),)
+        missing = (MissingPositionReports(primary=current.owner, nodes=(), needed=0),)
     return ReplicaReports(spec=spec, record=known.record, positions=positions, missing=missing)
 
 
@@ -75,7 +75,7 @@ def report_deadline_s(
     since_s = (
         max(decision_time.clamp_to_past(current.at_s), decision_time.up_since_s.get(node, 0.0)) for node in silent
     )
-    return max((at_s + REPORT_TIMEOUT_S for at_s in since_s), default=0.0)
+    return max((at_s + POSITION_REPORT_TIMEOUT_S for at_s in since_s), default=0.0)
 
 
 def is_awaiting_standbys(view: ClusterView, found: ReplicaReports, cause: str) -> bool:
@@ -126,7 +126,7 @@ def replica_statuses(view: ClusterView, resource: str) -> dict[int, ReplicaStatu
     }
 
 
-def _missing_reason(view: ClusterView, spec: ResourceSpec, missing: MissingReports) -> Reason:
+def _missing_reason(view: ClusterView, spec: ResourceSpec, missing: MissingPositionReports) -> Reason:
     if not missing.nodes:
         return Reason(code="primary_missing", node=missing.primary, subject=spec.name)
     nodes = ", ".join(node_name(view, node) for node in missing.nodes)

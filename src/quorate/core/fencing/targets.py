@@ -62,7 +62,7 @@ def fence_targets(view: ClusterView, me: int, *, leads: bool) -> tuple[FenceTarg
     if leads:
         for node, known in sorted(view.authority.members.items()):
             late = FenceTarget(node, known.record.incarnation, "")
-            if fence_levels(view, node) and is_still_target(view, late):
+            if fence_levels(view, node) and still_needs_fencing(view, late):
                 found.append(late)
     return tuple(found)
 
@@ -93,7 +93,7 @@ def fence_action(level: FenceLevel, device: FenceDevice) -> FenceAction:
     return device.action if len(level) == 1 else "off"
 
 
-def is_still_target(view: ClusterView, target: FenceTarget) -> bool:
+def still_needs_fencing(view: ClusterView, target: FenceTarget) -> bool:
     """Return True if the target is still suspected to be down, or is down and groups wait for its fencing.
 
     A node that is down and asks to join again needs no fencing.
@@ -122,7 +122,7 @@ def fencing_transaction(
     view: ClusterView, target: FenceTarget, by: str, at: str
 ) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
     """Return the transaction that records that a node was fenced; empty if the node must not be fenced any more."""
-    if not is_still_target(view, target):
+    if not still_needs_fencing(view, target):
         return (), ()
     known = view.authority.members[target.node]
     suspicion, attestation = known.record.suspicion, PowerOffAttestation(kind="fenced", by=by, at=at)

@@ -21,7 +21,7 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.workload import GroupSpec, is_desired_online
 
-MAX_FORECAST_SIZE: Final = 1000
+MAX_SIMULATED_NODE_GROUP_PAIRS: Final = 1000
 """The largest product of nodes and groups that is fully simulated; above it, an approximate search is used. This
 size takes 0.1 s, or about 1 s if all nodes are full."""
 MAX_PLACEMENT_CHECKS: Final = 20_000
@@ -43,7 +43,7 @@ def find_groups_without_target(view: ClusterView, decision_time: DecisionTime) -
     the loss of quorum, which the status reports separately.
     """
     up = view.authority.up().keys() & view.nodes.keys()
-    if len(up) * len(view.groups) > MAX_FORECAST_SIZE:
+    if len(up) * len(view.groups) > MAX_SIMULATED_NODE_GROUP_PAIRS:
         return search_groups_without_target(view, decision_time.wall_s)
     usual, found = predict_baseline(view, decision_time), dict[int, tuple[str, ...]]()
     for node in sorted(up):

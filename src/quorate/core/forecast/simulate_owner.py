@@ -21,7 +21,7 @@ from quorate.model.resources.workload import Assignment, GroupStatus, ResourceSt
 
 MAX_OWNER_SIMULATION_STEPS: Final = 10_000
 
-STATE_AFTER_TRANSITION: Final[Mapping[ResourceState, ResourceState]] = {"starting": "online", "stopping": "offline"}
+STATE_AFTER_START_OR_STOP: Final[Mapping[ResourceState, ResourceState]] = {"starting": "online", "stopping": "offline"}
 
 
 class OwnerAction(LocalValue):
@@ -66,7 +66,7 @@ def simulate_assignment(
         run.restore(last_status.record, 0.0, wall_s)
         for resource, known in last_status.record.resources.items():
             resource_run = run.resources[resource]
-            resource_run.state = STATE_AFTER_TRANSITION.get(known.state, known.state)
+            resource_run.state = STATE_AFTER_START_OR_STOP.get(known.state, known.state)
             resource_run.detail, resource_run.flags = known.detail, known.flags
     members, intent = view.resources_of.get(assignment.group, {}), view.intent(assignment.group)
     paused = view.node_intent(assignment.owner).paused

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.clones import instance_id, instance_node, strip_instance_suffix
-from quorate.model.resources.probation import has_passed_probation, settings_digest
+from quorate.model.resources.probation import is_known_good_digest, settings_digest
 from quorate.model.resources.workload import ResourceSpec
 
 
@@ -34,6 +34,6 @@ def is_on_probation(view: ClusterView, resource: ResourceSpec) -> bool:
     digest, assignment = settings_digest(resource), view.assignments.get(resource.group)
     owner = view.facts.get((assignment.record.owner, resource.group)) if assignment is not None else None
     own = owner.record.resources.get(resource.id) if owner is not None else None
-    if own is not None and has_passed_probation(digest, own.proven_digests):
+    if own is not None and is_known_good_digest(digest, own.proven_digests):
         return False  # the usual case, in which the statuses of other nodes are not needed
-    return not has_passed_probation(digest, known_good_digests(view, resource.group).get(resource.id, ()))
+    return not is_known_good_digest(digest, known_good_digests(view, resource.group).get(resource.id, ()))

@@ -8,8 +8,8 @@ from quorate.model.base import MutableState, field, replace
 from quorate.model.resources.health_check import HealthCheckResult
 from quorate.model.resources.probation import (
     MAX_KNOWN_GOOD_DIGESTS,
-    has_passed_probation,
     health_check_digest,
+    is_known_good_digest,
     settings_digest,
 )
 from quorate.model.resources.workload import (
@@ -167,7 +167,7 @@ class ResourceTracker(MutableState):
     @property
     def on_probation(self) -> bool:
         """True if the resource has never been online with its current spec."""
-        return not has_passed_probation(self.digest, self.proven_digests)
+        return not is_known_good_digest(self.digest, self.proven_digests)
 
     @property
     def must_not_fence_node(self) -> bool:

@@ -27,7 +27,7 @@ SECOND_RESTART_DELAY_MS: Final = 500.0
 One restart often fixes a crash, but a database that needs time must not use up its restarts within a second."""
 FIRST_RETRY_DELAY_S: Final = 30.0
 """The delay before the first retry of a failed resource that has used up its restarts."""
-BACKOFF_RESET_S: Final = 600.0
+RETRY_BACKOFF_RESET_S: Final = 600.0
 """The retry backoff is reset once a resource has worked for this long."""
 MAX_TRANSIENT_FAILURES: Final = 20
 TRANSIENT_FAILURE_WINDOW_S: Final = 900.0
@@ -71,7 +71,7 @@ def update_counts(
             return counts  # the restart is made now, or after the pause if it is a late retry
         # the node is paused, so this restart is not made and does not count
         counts = replace(counts, restart_at=None, restarts=counts.restarts[:-1])
-    if not counts.no_restart_reason and now - counts.started_at >= BACKOFF_RESET_S:
+    if not counts.no_restart_reason and now - counts.started_at >= RETRY_BACKOFF_RESET_S:
         counts = replace(counts, retries=0)
     if failure != "failed" and not counts.no_restart_reason:
         counts = replace(counts, no_restart_reason="cannot")

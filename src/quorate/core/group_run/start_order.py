@@ -14,7 +14,7 @@ from functools import cached_property
 
 from quorate.core.eligibility.unit_control import uncontrolled_unit_reason, units_of
 from quorate.core.group_run.unmanaged import unmanaged_obstacle
-from quorate.core.view.clones import instance_obstacle
+from quorate.core.view.clones import clone_dependency_obstacle
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime, FutureTimestampTracker
 from quorate.model.base import LocalValue
@@ -62,7 +62,10 @@ class StartOrder:
         units = units_of(members)
         if units and (uncontrolled := uncontrolled_unit_reason(self.view, now, units)) is not None:
             return StartWait(uncontrolled)
-        if not intent.ignore_start_order and (lacking := instance_obstacle(self.view, group, now.owner)) is not None:
+        if (
+            not intent.ignore_start_order
+            and (lacking := clone_dependency_obstacle(self.view, group, now.owner)) is not None
+        ):
             return StartWait(lacking)
         if intent.ignore_start_order or group.is_core:
             return None
@@ -193,7 +196,7 @@ class StartOrder:
         assigned_s = self._as_past(now.at_s)
         if self.wall_s >= assigned_s + self._cluster.priority_stagger_s or self.is_online(group.id):
             return False
-        if not self.view.owner_is_up(now) or instance_obstacle(self.view, group, now.owner) is not None:
+        if not self.view.owner_is_up(now) or clone_dependency_obstacle(self.view, group, now.owner) is not None:
             return False
         status = self.view.group_status(now)
         if status is not None and any(f.state in FAILED_STATES for f in status.resources.values()):

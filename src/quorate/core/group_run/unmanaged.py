@@ -12,7 +12,7 @@ from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.resources.unmanaged import VIRTUAL_MACHINE_TYPE, UnmanagedServersStatus
 from quorate.model.resources.workload import STOPPED_STATES, Reason, ResourceSpec, should_be_online
 
-MIN_REPORTING_RELEASE: Final = 4
+UNMANAGED_REPORT_MIN_RELEASE: Final = 4
 
 VmAction = Literal["own", "undecided", "report", "stop"]
 LeaseValidity = Literal["valid", "awaited", "missing"]
@@ -39,7 +39,7 @@ def unmanaged_obstacle(view: ClusterView, owner: int, members: Iterable[Resource
             report, software = unmanaged_servers_status(view, node), view.software.get(node)
             if (found := report.running.get(spec.id)) is not None and found.is_rival:
                 return Reason(code="runs_unmanaged", node=node, subject=spec.name, detail=found.what)
-            can_report = software is not None and software.record.release >= MIN_REPORTING_RELEASE
+            can_report = software is not None and software.record.release >= UNMANAGED_REPORT_MIN_RELEASE
             if is_machine and can_report and report.guarded.get(spec.id) != spec.properties.get("domain"):
                 return Reason(code="machine_not_checked", node=node, subject=spec.name)
     return None
@@ -78,11 +78,11 @@ def unmanaged_server_errors(view: ClusterView, resource: str) -> list[Problem]:
     found = list[Problem]()
     for node in sorted(_reporting(view, resource)):
         server = replace(view.servers[node].record.running[resource], is_allowed=False)
-        found += server_problems(UnmanagedServersStatus(running={resource: server}), node_name(view, node))
+        found += unmanaged_report_problems(UnmanagedServersStatus(running={resource: server}), node_name(view, node))
     return found
 
 
-def server_problems(report: UnmanagedServersStatus, node: str) -> list[Problem]:
+def unmanaged_report_problems(report: UnmanagedServersStatus, node: str) -> list[Problem]:
     """Return errors and warnings for the servers that the node named `node` found running outside the cluster."""
     running = []
     for one in report.running.values():

@@ -17,7 +17,7 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.clones import instance_id, strip_instance_suffix
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec, should_be_online
 
-INGRESS_TYPES: Final = frozenset({"ip_address", "probe_port"})
+INGRESS_RESOURCE_TYPES: Final = frozenset({"ip_address", "probe_port"})
 """The resource types that attract traffic. In a clone instance, every address is routed."""
 
 
@@ -62,7 +62,7 @@ def _works(run: ResourceTracker) -> bool:
 def ingress_resources(view: ClusterView, group: str) -> frozenset[str]:
     """Return the ids of a clone instance's routed addresses and probe ports; empty for other groups."""
     members = view.resources_of.get(group, {}) if is_clone_instance(group) else {}
-    return frozenset(own for own, spec in members.items() if spec.type in INGRESS_TYPES)
+    return frozenset(own for own, spec in members.items() if spec.type in INGRESS_RESOURCE_TYPES)
 
 
 def traffic_withdrawal_of(view: ClusterView, assignment: Assignment) -> TrafficWithdrawal | None:

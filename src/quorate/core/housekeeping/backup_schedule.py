@@ -25,7 +25,7 @@ def is_backup_due(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> b
     return not -CLOCK_TOLERANCE_S < now_s - status.tried_at_s < pause_s
 
 
-def schedule_problems(cluster: ClusterSpec) -> list[Problem]:
+def backup_schedule_problems(cluster: ClusterSpec) -> list[Problem]:
     """Validate the cluster's backup schedule: return an error if it has an interval but no backup directory."""
     if not cluster.backup_interval_min or cluster.backup_directory:
         return []

@@ -17,7 +17,7 @@ MIN_RETENTION_S: Final = 600.0
 SECONDS_PER_DAY: Final = 86_400.0
 
 
-class HistoryRef(LocalValue):
+class HistoryRecordRef(LocalValue):
     """One history record: its id and the store revision at which it was written."""
 
     id: str
@@ -25,15 +25,15 @@ class HistoryRef(LocalValue):
 
 
 def records_to_delete(
-    entries: Iterable[HistoryRef], now_s: float, *, keep_days: int, keep_number: int
-) -> tuple[HistoryRef, ...]:
+    entries: Iterable[HistoryRecordRef], now_s: float, *, keep_days: int, keep_number: int
+) -> tuple[HistoryRecordRef, ...]:
     """Return the history records that are older than `keep_days` or not among the newest `keep_number`.
 
     Only the oldest records are returned, so the remaining history has no gaps.
     """
     ordered = sorted(entries, key=lambda entry: entry.revision)
     surplus = len(ordered) - keep_number
-    found = list[HistoryRef]()
+    found = list[HistoryRecordRef]()
     for rank, entry in enumerate(ordered):
         born = change_id_time_s(entry.id)
         age_s = now_s - born if born is not None else None

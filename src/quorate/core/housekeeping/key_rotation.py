@@ -71,7 +71,7 @@ def has_missed_rotation(change: KeyRotation, progress: KeyRotationProgress) -> b
     return change.step == "done" and not progress.has_completed(replace(change, step="refuse"))
 
 
-def keys_to_adopt(
+def newer_keys_from_peers(
     held: NodeKeys, responses: Mapping[int, NodeKeys], others: int, *, store_works: bool = False
 ) -> NodeKeys | None:
     """Return the newer cluster keys that a node should take from its peers; None if its keys still work.

@@ -22,12 +22,12 @@ from quorate.model.monitoring.availability import (
 )
 
 RECORD_INTERRUPTION_AFTER_S: Final = 60.0
-COORDINATOR_ALIVE_INTERVAL_S: Final = 60.0
+LIVENESS_RECORD_INTERVAL_S: Final = 60.0
 """How often the coordinator records that it is alive, in seconds."""
 END_TIME_TOLERANCE_S: Final = 0.5
-QUORUM_LOSS_GAP_S: Final = 150.0
+ASSUME_QUORUM_LOSS_AFTER_S: Final = 150.0
 """If no coordinator has recorded itself as alive for this many seconds, the cluster had lost quorum."""
-LOSS_DETECTION_WINDOW_S: Final = 120.0
+QUORUM_LOSS_BLAME_WINDOW_S: Final = 120.0
 RETENTION_MONTHS: Final = 13
 
 MonthResolver = Callable[[float], tuple[str, float]]
@@ -116,10 +116,10 @@ def record_quorum_loss(
 
     Groups that kept running without quorum are not affected.
     """
-    if last is None or wall_s - last.at_s < QUORUM_LOSS_GAP_S:
+    if last is None or wall_s - last.at_s < ASSUME_QUORUM_LOSS_AFTER_S:
         return
     gap = Interruption(since_s=last.at_s, cause="on_request" if last.stopping else "no_majority")
-    recorder.gap, recorder.gap_counts_until_s = gap, wall_s + LOSS_DETECTION_WINDOW_S
+    recorder.gap, recorder.gap_counts_until_s = gap, wall_s + QUORUM_LOSS_BLAME_WINDOW_S
     for group, record in known.items():
         was_counted = record.open is None or record.open.cause not in EXCLUDED_DOWNTIME_CAUSES
         if group in view.stored_groups and was_counted:

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.incidents.lease_expiry import (
-    ResumptionTracker,
+    RegainedLeaseTracker,
     restart_duration_s,
     seconds_since_stop,
     serving_time_after_loss_s,
@@ -20,7 +20,7 @@ from quorate.core.incidents.lease_expiry import (
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue
-from quorate.model.cluster.lease_expiry import SuspensionReport
+from quorate.model.cluster.lease_expiry import LeaseGapReport
 from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES, Interruption, InterruptionCause
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import (
@@ -58,7 +58,7 @@ class InterruptionRecorder:
         self._requested: set[str] = set()
         self._silent_since_s: dict[int, float] = {}
         """When each suspected node sent its last heartbeat. Its groups may have stopped at that time."""
-        self._resumptions = ResumptionTracker()
+        self._resumptions = RegainedLeaseTracker()
         self._stopped_s: dict[int, tuple[float, float]] = {}
         """When each node last stopped, as (time in its member record, time on the local clock)."""
         self._owners: dict[str, tuple[int, str]] = {}
@@ -92,7 +92,7 @@ class InterruptionRecorder:
                 self._add_suspension(view, node, resumption, wall_s)
         self.ended = [one for one in self.ended if one.until_s > wall_s - INTERRUPTION_RETENTION_S]
 
-    def _add_suspension(self, view: ClusterView, node: int, resumption: SuspensionReport, wall_s: float) -> None:
+    def _add_suspension(self, view: ClusterView, node: int, resumption: LeaseGapReport, wall_s: float) -> None:
         """Record the downtime of a node's groups while the node had no lease. The node reports this afterwards."""
         resumed_s = wall_s - resumption.ago_ms / 1000
         made = Interruption(since_s=resumed_s - suspension_downtime_s(resumption), cause="suspension")

@@ -17,13 +17,13 @@ from quorate.model.cluster.lease_expiry import (
     MAX_RECORDED_PAUSES,
     PAUSE_RETENTION_S,
     LeaseExpiryStatus,
+    LeaseGapReport,
     NodePause,
-    SuspensionReport,
 )
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import is_desired_online
 
-RESUMPTION_REPORT_DELAY_S: Final = 0.5
+LEASE_REGAIN_REPORT_DELAY_S: Final = 0.5
 """Seconds between regaining the lease and reporting that. By then, the node has reported the groups to restart."""
 
 
@@ -43,7 +43,7 @@ class _Lapse(MutableState):
     heard_again_at: float = 0.0
     resumed_at: float = 0.0
     is_new_incarnation: bool = False
-    resumption: SuspensionReport | None = None
+    resumption: LeaseGapReport | None = None
 
 
 class LeaseExpiryTracker:
@@ -92,7 +92,9 @@ class LeaseExpiryTracker:
     def due_at(self) -> float | None:
         """When `status` must next be called to report a regained lease, in seconds since boot; None if not needed."""
         last = self._last
-        return last.resumed_at + RESUMPTION_REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
+        return (
+            last.resumed_at + LEASE_REGAIN_REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
+        )
 
     def status(self, now: float, wall_s: float) -> LeaseExpiryStatus | None:
         """Return the node's updated record of lease expiries and stalls; None if the stored one is up to date."""
@@ -116,14 +118,14 @@ class LeaseExpiryTracker:
         self._pauses = [one for one in self._pauses if one in pauses]
         return LeaseExpiryStatus(resumption=resumption, pauses=pauses)
 
-    def _resumption(self, last: _Lapse, at_s: float) -> SuspensionReport:
+    def _resumption(self, last: _Lapse, at_s: float) -> LeaseGapReport:
         was_silence = bool(last.last_heard_at and last.heard_again_at)
         owned, frozen = last.owned, last.frozen
         if last.is_new_incarnation:
             frozen = ()
         else:  # a user may have moved or stopped a group meanwhile
             owned = tuple(group for group in self._owned_groups(last.incarnation) if group in owned)
-        return SuspensionReport(
+        return LeaseGapReport(
             at_s=round(at_s, 3),
             ago_ms=0,
             suspended_ms=_ms(last.resumed_at - last.since),
@@ -146,13 +148,13 @@ class LeaseExpiryTracker:
         )
 
 
-class ResumptionTracker:
+class RegainedLeaseTracker:
     """Detects nodes that have newly reported that they regained their lease after it had expired."""
 
     def __init__(self) -> None:
         self._seen: dict[int, float] | None = None
 
-    def poll(self, view: ClusterView) -> list[tuple[int, SuspensionReport]]:
+    def poll(self, view: ClusterView) -> list[tuple[int, LeaseGapReport]]:
         """Return (node, report) for each node that regained its lease since the last call; [] on the first call."""
         found = {node: one for node, known in view.lapses.items() if (one := known.record.resumption) is not None}
         seen, self._seen = self._seen, {node: one.at_s for node, one in found.items()}
@@ -161,12 +163,12 @@ class ResumptionTracker:
         )
 
 
-def suspension_downtime_s(resumption: SuspensionReport) -> float:
+def suspension_downtime_s(resumption: LeaseGapReport) -> float:
     """Return the downtime, in seconds, of the groups that were frozen while their node had no lease."""
     return max(resumption.suspended_ms, resumption.since_heard_ms) / 1000
 
 
-def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: SuspensionReport) -> bool:
+def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: LeaseGapReport) -> bool:
     """Return True if the group may be frozen, but its node had no lease for `suspend_timeout_s` or longer."""
     known = view.groups.get(group)
     if known is None or suspend_obstacle(view, group):
@@ -174,14 +176,14 @@ def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: Suspen
     return resumption.suspended_ms >= 1000 * known.record.suspend_timeout_s
 
 
-def kill_reason(view: ClusterView, group: str, resumption: SuspensionReport) -> str:
+def kill_reason(view: ClusterView, group: str, resumption: LeaseGapReport) -> str:
     """Explain why a node killed this group, instead of keeping it frozen, while the node had no lease."""
     if has_exceeded_suspend_limit(view, group, resumption):
         return f"it was suspended for {view.groups[group].record.suspend_timeout_s} s, which is its suspend_timeout_s"
     return suspend_obstacle(view, group) or "it could not be frozen; the log of the node says why"
 
 
-def restart_duration_s(view: ClusterView, node: int, resumption: SuspensionReport, group: str) -> float:
+def restart_duration_s(view: ClusterView, node: int, resumption: LeaseGapReport, group: str) -> float:
     """Return the seconds that a killed group needed to restart after its node regained the lease."""
     known = view.facts.get((node, group))
     times = (one.changed_at_s for one in known.record.resources.values()) if known is not None else ()

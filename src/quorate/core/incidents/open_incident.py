@@ -10,14 +10,14 @@ from quorate.core.incidents.lease_expiry import has_exceeded_suspend_limit, kill
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
-from quorate.model.cluster.lease_expiry import SuspensionReport
+from quorate.model.cluster.lease_expiry import LeaseGapReport
 from quorate.model.messages.events import TIMELINE_ENTRIES
 from quorate.model.messages.message import fill_template
 from quorate.model.monitoring.incident import Incident, IncidentCause, IncidentEntry, IncidentOutcome, PhaseDurations
 from quorate.model.text.formatting import join_names, pluralize
 
 MAX_DETAILED_GROUPS = 20
-MAX_NAMED_GROUPS: Final = 3
+MAX_GROUP_NAMES_IN_SUMMARY: Final = 3
 _OUTCOMES: Final[dict[IncidentOutcome, str]] = {
     "on_hold": "went on hold",
     "failed": "stayed down",
@@ -84,7 +84,7 @@ def _describe_online_groups(view: ClusterView, online: list[AffectedGroup]) -> s
     by_node: dict[int, list[AffectedGroup]] = {}
     for one in online:
         by_node.setdefault(one.owner, []).append(one)
-    if len(online) > MAX_NAMED_GROUPS:
+    if len(online) > MAX_GROUP_NAMES_IN_SUMMARY:
         return f"{_format_groups(online)} are online on {_nodes(view, list(by_node))}"
     (node, first), *others = by_node.items()
     return join_names(
@@ -96,7 +96,7 @@ def _describe_online_groups(view: ClusterView, online: list[AffectedGroup]) -> s
 
 
 def _format_groups(affected_groups: list[AffectedGroup]) -> str:
-    if len(affected_groups) > MAX_NAMED_GROUPS:
+    if len(affected_groups) > MAX_GROUP_NAMES_IN_SUMMARY:
         return f"{len(affected_groups)} groups"
     return ("group " if len(affected_groups) == 1 else "groups ") + join_names([one.name for one in affected_groups])
 
@@ -126,7 +126,7 @@ class OpenIncident:
     timeline: IncidentTimeline = field(default_factory=IncidentTimeline)
     lost: list[int] = field(default_factory=list)
     """The nodes whose incarnations have ended."""
-    resumed: dict[int, SuspensionReport] = field(default_factory=dict)
+    resumed: dict[int, LeaseGapReport] = field(default_factory=dict)
     """The nodes that had no lease for a while, and have reported why."""
     kept_running: set[int] = field(default_factory=set)
     """The lost nodes whose machines kept running. They may still report that they had only been isolated."""
@@ -148,7 +148,7 @@ class OpenIncident:
         self.affected_groups[affected_group.group] = affected_group
         self.unsettled_groups.add(affected_group.group)
 
-    def add_killed_groups(self, view: ClusterView, node: int, resumption: SuspensionReport, lapsed_s: float) -> None:
+    def add_killed_groups(self, view: ClusterView, node: int, resumption: LeaseGapReport, lapsed_s: float) -> None:
         """Add timeline entries for the groups that a node killed after its lease expired at `lapsed_s`."""
         for group in [one for one in resumption.killed if one in view.groups][:MAX_DETAILED_GROUPS]:
             spec, why = view.groups[group].record, kill_reason(view, group, resumption)

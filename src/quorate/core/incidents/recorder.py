@@ -13,12 +13,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
-from quorate.core.failover.failover_limits import failover_limit, uncleared_failovers
+from quorate.core.failover.failover_limits import failover_limit, failovers_since_reset
 from quorate.core.fencing.required_proof import fencing_shortfall
-from quorate.core.group_run.restart_policy import BACKOFF_RESET_S
+from quorate.core.group_run.restart_policy import RETRY_BACKOFF_RESET_S
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.incidents.lease_expiry import (
-    ResumptionTracker,
+    RegainedLeaseTracker,
     restart_duration_s,
     seconds_since_stop,
     serving_time_after_loss_s,
@@ -32,7 +32,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
-from quorate.model.cluster.lease_expiry import SuspensionReport
+from quorate.model.cluster.lease_expiry import LeaseGapReport
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.monitoring.incident import Incident
 from quorate.model.resources.clones import INSTANCE_SEPARATOR
@@ -79,7 +79,7 @@ class IncidentRecorder:
         self._owned: dict[str, Assignment] = {}
         """Each group's assignment at the last call of `update`. These show which groups a lost node owned, even if
         the same change already brought their next assignments."""
-        self._resumptions = ResumptionTracker()
+        self._resumptions = RegainedLeaseTracker()
         self._coordinator = 0
         self._begun = False
 
@@ -235,7 +235,7 @@ class IncidentRecorder:
                 return known
         return None
 
-    def _add_resumption(self, view: ClusterView, node: int, resumption: SuspensionReport, now_s: float) -> None:
+    def _add_resumption(self, view: ClusterView, node: int, resumption: LeaseGapReport, now_s: float) -> None:
         resumed_s = now_s - resumption.ago_ms / 1000
         began_s, lapsed_s = resumed_s - suspension_downtime_s(resumption), resumed_s - resumption.suspended_ms / 1000
         made = self._find_related_incident(view, node, began_s, resumed_s, has_run=True)
@@ -266,7 +266,7 @@ class IncidentRecorder:
                     made.unsettled_groups.remove(group)
         self._open[made.id] = made
 
-    def _add_isolation(self, view: ClusterView, node: int, resumption: SuspensionReport, now_s: float) -> None:
+    def _add_isolation(self, view: ClusterView, node: int, resumption: LeaseGapReport, now_s: float) -> None:
         """Record that a lost node was only partitioned. If that holds for all lost nodes, report a network outage."""
         for known in self._open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
@@ -395,9 +395,9 @@ def _failing(view: ClusterView, group: str, status: GroupStatus) -> tuple[str, s
 def _is_late_retry(view: ClusterView, now: Assignment, status: GroupStatus) -> bool:
     """Return True if a delayed retry failed, or the group failed again soon after exceeding its failover limit."""
     limit = failover_limit(view, view.groups[now.group].record)
-    is_beyond = now.cause == "resource_failed" and len(uncleared_failovers(view, now)) > limit
+    is_beyond = now.cause == "resource_failed" and len(failovers_since_reset(view, now)) > limit
     failed = (one for one in _critical_statuses(view, now.group, status) if one.state in FAILED_STATES)
-    return any(one.retries or (is_beyond and one.failed_at_s < now.at_s + BACKOFF_RESET_S) for one in failed)
+    return any(one.retries or (is_beyond and one.failed_at_s < now.at_s + RETRY_BACKOFF_RESET_S) for one in failed)
 
 
 def _critical_statuses(view: ClusterView, group: str, status: GroupStatus) -> list[ResourceStatus]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from quorate.core.failover.decide import decide_group
 from quorate.core.failover.failover_limits import requested_failover_reason
 from quorate.core.failover.maintenance import maintenance_reason
-from quorate.core.failover.on_hold import HOLD_SETTING_CODES
+from quorate.core.failover.on_hold import NO_AUTOSTART_REASON_CODES
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.membership.quarantine import has_uncounted_failure, quarantine_of
 from quorate.core.membership.versions import incompatibility_reason
@@ -79,4 +79,4 @@ def _is_down_without(view: ClusterView, group: GroupSpec, node: int, wall_s: flo
         if (view.owner_is_up(now) and not is_left) or maintenance_reason(view, own, now.owner, wall_s) is not None:
             return False
     result = decide_group(PlacementState(view, wall_s), group, DecisionTime(wall_s))
-    return not result.decisions and HOLD_SETTING_CODES.isdisjoint(why.code for why in result.waits)
+    return not result.decisions and NO_AUTOSTART_REASON_CODES.isdisjoint(why.code for why in result.waits)

@@ -25,7 +25,7 @@ def etcd_versions(view: ClusterView) -> EtcdVersions:
     )
 
 
-def version_change_problems(known: EtcdVersions, machine: str, offered: str) -> list[Problem]:
+def etcd_upgrade_problems(known: EtcdVersions, machine: str, offered: str) -> list[Problem]:
     """Return a list with one problem if etcd on `machine` must not change to version `offered`; else empty."""
     step = check_etcd_upgrade(known, offered)
     if step is None:
@@ -42,4 +42,4 @@ def installed_etcd_problems(view: ClusterView, node: int) -> list[Problem]:
     """Return a list with one problem if the etcd version installed on `node` is unsafe to start; else empty."""
     known = view.nodes.get(node)
     installed = software_of(view, node).etcd.installed
-    return version_change_problems(etcd_versions(view), known.record.name, installed) if known is not None else []
+    return etcd_upgrade_problems(etcd_versions(view), known.record.name, installed) if known is not None else []

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from quorate.core.fencing.required_proof import groups_needing_fencing
-from quorate.core.membership.node_deletion import cleanup_writes, eviction_tombstone, node_deletion_writes
+from quorate.core.membership.node_deletion import eviction_tombstone, node_cleanup_writes, node_deletion_writes
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.quorum.light_witness_view import light_witness_problem, may_continue_alone
 from quorate.core.quorum.votes import has_majority, majority_of
@@ -30,7 +30,7 @@ class EvictionWait(LocalValue):
     why: str = ""
 
 
-class EvictionCommit(LocalValue):
+class EvictionTransaction(LocalValue):
     """Next step of an eviction: execute this transaction."""
 
     guards: tuple[Guard, ...]
@@ -39,7 +39,7 @@ class EvictionCommit(LocalValue):
     """True if this transaction is the last step, which deletes the node."""
 
 
-EvictionStep = EvictionWait | EvictionCommit
+EvictionStep = EvictionWait | EvictionTransaction
 
 NO_EVICTION_STEP: Final = EvictionWait()
 
@@ -116,9 +116,9 @@ def next_eviction_step(
     ]
     eviction = intent.record.eviction
     if member is None and not spec.votes and not spec.vote_pending:
-        writes, is_last = cleanup_writes(view, node, statuses, guards)
+        writes, is_last = node_cleanup_writes(view, node, statuses, guards)
         if is_last:
             writes += node_deletion_writes(view, spec, eviction_tombstone(eviction, spec, at, at_s), guards)
-        return EvictionCommit(tuple(guards), tuple(writes), removes=is_last)
+        return EvictionTransaction(tuple(guards), tuple(writes), removes=is_last)
     obstacle = vote_removal_obstacle(view, node)
     return EvictionWait(f"{with_node_prefix(spec.name)} keeps its vote: {obstacle}" if obstacle else "")

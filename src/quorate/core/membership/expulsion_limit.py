@@ -14,7 +14,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 
 
-class ExpulsionBudget(LocalValue):
+class NodeDownRateLimit(LocalValue):
     """Rate-limit state: how many more nodes may be declared down before an operator must intervene."""
 
     limit: int
@@ -29,7 +29,7 @@ class ExpulsionBudget(LocalValue):
         return max(self.limit - self.used, 0)
 
 
-def expulsion_budget(view: ClusterView, wall_s: float) -> ExpulsionBudget | None:
+def expulsion_budget(view: ClusterView, wall_s: float) -> NodeDownRateLimit | None:
     """Return the state of the rate limit on declaring nodes down; None if the cluster has no such limit."""
     if view.cluster is None or view.cluster.record.expulsion_limit == 0:
         return None
@@ -43,7 +43,7 @@ def expulsion_budget(view: ClusterView, wall_s: float) -> ExpulsionBudget | None
     ]
     fresh = sum(1 for node in view.nodes if not is_rejoining(view, node) and has_uncounted_failure(view, node))
     until_s = min(counted) + period_s if counted else 0.0
-    return ExpulsionBudget(cluster.expulsion_limit, len(counted) + fresh, period_s, until_s)
+    return NodeDownRateLimit(cluster.expulsion_limit, len(counted) + fresh, period_s, until_s)
 
 
 def remaining_expulsions(view: ClusterView, wall_s: float) -> int | None:

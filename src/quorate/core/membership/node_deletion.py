@@ -36,7 +36,7 @@ def eviction_tombstone(eviction: EvictionRequest, spec: NodeSpec, at: str, at_s:
     )
 
 
-def cleanup_writes(
+def node_cleanup_writes(
     view: ClusterView, node: int, statuses: Sequence[str], guards: list[Guard]
 ) -> tuple[list[Write], bool]:
     """Return the etcd writes that remove an evicted node's statuses and its entries in owner lists.

@@ -26,7 +26,7 @@ MAX_RECORDED_FAILURES: Final = 64
 CLOCK_SKEW_TOLERANCE_S: Final = 300.0
 """The maximum expected skew between the wall clocks of two coordinators, in seconds."""
 
-UNCLEAN_STOP_PROOFS: Final = frozenset({"lease_over", "watchdog", "ended", "fenced", "confirmed"})
+UNCLEAN_STOP_REASONS: Final = frozenset({"lease_over", "watchdog", "ended", "fenced", "confirmed"})
 """Values of `MemberRecord.proof` which mean that the node failed, rather than shut down cleanly."""
 
 
@@ -92,7 +92,7 @@ def is_near_quarantine(view: ClusterView, node: int, wall_s: float) -> bool:
 def has_uncounted_failure(view: ClusterView, node: int) -> bool:
     """Return True if the node is down after a failure that is not in its failure history yet."""
     member = view.authority.members.get(node)
-    if member is None or member.record.state != "down" or member.record.proof not in UNCLEAN_STOP_PROOFS:
+    if member is None or member.record.state != "down" or member.record.proof not in UNCLEAN_STOP_REASONS:
         return False
     return _counts_node_failures(view) and member.record.incarnation != failures_of(view, node).last_counted
 

@@ -63,7 +63,7 @@ def reportable_adapters(view: ClusterView, adapters: Iterable[AdapterStatus]) ->
     return tuple(sorted(found, key=lambda adapter: adapter.name))
 
 
-def is_other_machine(before: Iterable[AdapterStatus], now: Iterable[AdapterStatus]) -> bool:
+def is_machine_replaced(before: Iterable[AdapterStatus], now: Iterable[AdapterStatus]) -> bool:
     """Return True if a node has none of its previous MAC addresses, which means that the machine was replaced."""
     previous, current = ({card.hardware_address for card in cards} - {""} for cards in (before, now))
     return bool(previous and current) and not previous & current

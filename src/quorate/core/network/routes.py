@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-HOLD_DOWN_S: Final = 5.0
+ROUTE_HOLD_DOWN_S: Final = 5.0
 
 
 class RouteSelector:
@@ -57,4 +57,4 @@ class RouteSelector:
         if network != best:
             self._better_since[node] = (best, now)
             return False
-        return now - since >= HOLD_DOWN_S
+        return now - since >= ROUTE_HOLD_DOWN_S

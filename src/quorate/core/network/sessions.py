@@ -21,11 +21,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-DUPLICATE_NODE_EXPIRY_S: Final = 5.0
+DUPLICATE_REPORT_TTL_S: Final = 5.0
 """Two machines that claim one node are reported as duplicates until one has sent nothing for this long."""
 
 
-class Envelope(NamedTuple):
+class SessionHeader(NamedTuple):
     """The replay-protection header of every heartbeat or acknowledgement datagram."""
 
     session: int
@@ -113,30 +113,32 @@ class PeerSessions:
 
     # ---------------------------------------------------------------- sending
 
-    def envelope_for(self, node: int, network: str, now: float) -> Envelope:
+    def envelope_for(self, node: int, network: str, now: float) -> SessionHeader:
         """Return the replay-protection header for a datagram to the current session of `node`."""
         peer = self._peers.get(node)
         session = peer.sessions.get(peer.current) if peer is not None else None
         self.sent += 1
         if peer is None or session is None:
-            return Envelope(self.own, 0, self.sent)
+            return SessionHeader(self.own, 0, self.sent)
         if not session.received:
-            return Envelope(self.own, peer.current, self.sent)
+            return SessionHeader(self.own, peer.current, self.sent)
         newest = max(session.received, key=lambda one: session.received[one])
         here = network in session.received and session.received[network][0] == session.received[newest][0]
         sent_at, came_at = session.received[network if here else newest]
-        return Envelope(self.own, peer.current, self.sent, sent_at, round((now - came_at) * 1e6), here)
+        return SessionHeader(self.own, peer.current, self.sent, sent_at, round((now - came_at) * 1e6), here)
 
-    def reply_envelope(self, envelope: Envelope, sent_at: float) -> Envelope:
+    def reply_envelope(self, envelope: SessionHeader, sent_at: float) -> SessionHeader:
         """Return the replay-protection header for the reply to a heartbeat that was sent at `sent_at`."""
         self.sent += 1
-        return Envelope(self.own, envelope.session, self.sent, sent_at, 0, echo_here=True, reply=envelope.reply + 1)
+        return SessionHeader(
+            self.own, envelope.session, self.sent, sent_at, 0, echo_here=True, reply=envelope.reply + 1
+        )
 
     # ---------------------------------------------------------------- receiving
 
     def check_heartbeat(
         self,
-        envelope: Envelope,
+        envelope: SessionHeader,
         node: int,
         sender_identity: SenderIdentity,
         sent_at: float,
@@ -157,7 +159,7 @@ class PeerSessions:
             return HeartbeatVerdict(proves_peer_alive=True, needs_reply=False)
         return self._check_other_session(peer, envelope, node, sender_identity, sent_at, network, now, suspicion_s)
 
-    def accept_acknowledgement(self, envelope: Envelope, node: int, network: str) -> bool:
+    def accept_acknowledgement(self, envelope: SessionHeader, node: int, network: str) -> bool:
         """Return True if an acknowledgement is not a replay, and comes from the accepted session of `node`.
 
         A late acknowledgement is safe, because the lease is counted from when the acknowledged heartbeat was sent.
@@ -173,20 +175,20 @@ class PeerSessions:
 
     # ---------------------------------------------------------------- internals
 
-    def _is_new(self, envelope: Envelope, session: _Session, network: str) -> bool:
+    def _is_new(self, envelope: SessionHeader, session: _Session, network: str) -> bool:
         if envelope.to_session != self.own or envelope.counter <= session.counters.get(network, 0):
             return False
         session.counters[network] = envelope.counter
         return True
 
     @staticmethod
-    def _is_fresh(envelope: Envelope, now: float, suspicion_s: float) -> bool:
+    def _is_fresh(envelope: SessionHeader, now: float, suspicion_s: float) -> bool:
         return (
             _has_valid_echo(envelope, now) and now - envelope.echo_sent_at - envelope.echo_held_us / 1e6 <= suspicion_s
         )
 
     @staticmethod
-    def _proved(session: _Session, envelope: Envelope, sender_identity: SenderIdentity, now: float) -> None:
+    def _proved(session: _Session, envelope: SessionHeader, sender_identity: SenderIdentity, now: float) -> None:
         session.sender_identity, session.proved_at = sender_identity, now
         session.first_proved_at = session.first_proved_at or now
         session.echoed = max(session.echoed, envelope.echo_sent_at)
@@ -194,7 +196,7 @@ class PeerSessions:
     def _check_other_session(
         self,
         peer: _Peer,
-        envelope: Envelope,
+        envelope: SessionHeader,
         node: int,
         sender_identity: SenderIdentity,
         sent_at: float,
@@ -253,23 +255,23 @@ class PeerSessions:
         peer.sessions = {
             number: one
             for number, one in peer.sessions.items()
-            if number == peer.current or now - one.proved_at <= DUPLICATE_NODE_EXPIRY_S
+            if number == peer.current or now - one.proved_at <= DUPLICATE_REPORT_TTL_S
         }
         return HeartbeatVerdict(proves_peer_alive=envelope.to_session == self.own, needs_reply=envelope.reply < 2)
 
-    def _is_new_of_refused(self, peer: _Peer, envelope: Envelope, network: str) -> bool:
+    def _is_new_of_refused(self, peer: _Peer, envelope: SessionHeader, network: str) -> bool:
         session = peer.sessions.get(envelope.session)
         return session is not None and session.refused and self._is_new(envelope, session, network)
 
     @staticmethod
-    def _required_silence_s(peer: _Peer, envelope: Envelope, now: float, suspicion_s: float) -> float:
+    def _required_silence_s(peer: _Peer, envelope: SessionHeader, now: float, suspicion_s: float) -> float:
         """Return how long the current session must be silent before the session in `envelope` may replace it.
 
         A rejected duplicate must wait longer, because the original's heartbeat process may only be restarting.
         """
         session = peer.sessions.get(envelope.session)
         waits = session is not None and session.refused and _is_claimed_twice(peer, now)
-        return max(suspicion_s, DUPLICATE_NODE_EXPIRY_S) if waits else suspicion_s
+        return max(suspicion_s, DUPLICATE_REPORT_TTL_S) if waits else suspicion_s
 
     def _prefers(self, node: int, other: _Session, current: _Session) -> bool:
         """Return True if `other` must replace the live session `current`: only `other` is registered in etcd."""
@@ -280,9 +282,9 @@ class PeerSessions:
         )
 
 
-def _has_valid_echo(envelope: Envelope, now: float) -> bool:
+def _has_valid_echo(envelope: SessionHeader, now: float) -> bool:
     return 0.0 < envelope.echo_sent_at <= now
 
 
 def _is_claimed_twice(peer: _Peer, now: float) -> bool:
-    return peer.claimed_at is not None and now - peer.claimed_at <= DUPLICATE_NODE_EXPIRY_S
+    return peer.claimed_at is not None and now - peer.claimed_at <= DUPLICATE_REPORT_TTL_S

@@ -17,13 +17,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.eligibility.checks import missing_label
+from quorate.core.eligibility.checks import missing_label_reason
 from quorate.core.eligibility.missing_types import missing_type_reason, types_to_check, unreported_type_reason
 from quorate.core.eligibility.unit_control import missing_unit_reason, units_of
-from quorate.core.placement.readers import reader_obstacle, reads_replicas
+from quorate.core.placement.readers import needs_local_read_replica, read_replica_obstacle
 from quorate.core.placement.replicas import replica_obstacle
-from quorate.core.placement.state import EVACUATION_CODES, PlacementState
-from quorate.core.view.clones import instance_obstacle, nodes_with_required_instances
+from quorate.core.placement.state import EVACUATION_REASON_CODES, PlacementState
+from quorate.core.view.clones import clone_dependency_obstacle, nodes_with_required_instances
 from quorate.core.view.occupancy import AFFINITY, ANTI_AFFINITY, ENFORCED_ANTI_AFFINITY
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import instance_node
@@ -128,7 +128,7 @@ def affinity_nodes(placement_state: PlacementState, group: GroupSpec) -> frozens
 def _is_evacuating(placement_state: PlacementState, node: int) -> bool:
     """Return True if all groups are leaving `node`. Affinity ignores such a node, or no group could leave first."""
     found = placement_state.barred.get(node)
-    return found is not None and found.code in EVACUATION_CODES
+    return found is not None and found.code in EVACUATION_REASON_CODES
 
 
 def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
@@ -214,7 +214,7 @@ def requirements_of(
         runs and enforces_anti_affinity(placement_state, group),
         runs and bool(group.anti_affinity_class_names),
         any(spec.is_replicated for spec in members.values()),
-        runs and reads_replicas(placement_state.view, group),
+        runs and needs_local_read_replica(placement_state.view, group),
         affinity_nodes(placement_state, group) if runs and group.affinity_enforced else frozenset(),
         nodes_with_required_instances(placement_state.view, group) if runs and group.needs_instance_of else None,
         runs and room and bool(group.demand),
@@ -227,7 +227,10 @@ def violated_constraint(
     """Return the first hard constraint that forbids an available `node` to own the group; None if none does."""
     if requirements.allowed is not None and node not in requirements.allowed:
         return possible_owner_violation(placement_state, group, node) or Reason(code="copy_stays", node=node)
-    if requirements.labels and (found := missing_label(placement_state.view, requirements.labels, node)) is not None:
+    if (
+        requirements.labels
+        and (found := missing_label_reason(placement_state.view, requirements.labels, node)) is not None
+    ):
         return found
     if (
         requirements.units
@@ -246,10 +249,10 @@ def violated_constraint(
         return found
     if requirements.replicated and (found := replica_obstacle(placement_state.view, group.id, node)) is not None:
         return found
-    if requirements.reads and (found := reader_obstacle(placement_state.view, group, node)) is not None:
+    if requirements.reads and (found := read_replica_obstacle(placement_state.view, group, node)) is not None:
         return found
     if requirements.serving is not None and node not in requirements.serving:
-        return instance_obstacle(placement_state.view, group, node)
+        return clone_dependency_obstacle(placement_state.view, group, node)
     if requirements.apart and (found := anti_affinity_conflict(placement_state, group, node)) is not None:
         return found
     if requirements.keeps_out and (found := enforced_anti_affinity_conflict(placement_state, group, node)) is not None:

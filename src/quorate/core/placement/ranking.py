@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Literal
 
-from quorate.core.eligibility.checks import check_obstacle, check_penalty, check_report
+from quorate.core.eligibility.checks import node_check_obstacle, node_check_penalty, node_check_report
 from quorate.core.placement.filters import affinity_nodes, anti_affinity_conflict, enforces_anti_affinity
-from quorate.core.placement.readers import has_source_primary, reads_replicas
+from quorate.core.placement.readers import hosts_upstream_primary, needs_local_read_replica
 from quorate.core.placement.replicas import is_stalled
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.occupancy import ANTI_AFFINITY, SPREAD
@@ -30,7 +30,7 @@ class RankingRule(LocalValue):
     make_reason: _ReasonMaker
 
 
-def preferred_order(group: GroupSpec, mode: PlacementMode, owner: int) -> tuple[int, ...]:
+def ordered_preferred_owners(group: GroupSpec, mode: PlacementMode, owner: int) -> tuple[int, ...]:
     """Return the preferred owners, best first.
 
     In a failover, the list is rotated to begin after the current owner (behaviours 03 §8.2).
@@ -52,7 +52,7 @@ def ranking_rules(
         if spec.is_replicated
     ]
     if group.needs_checks:
-        ranks_by_checks = [check_penalty(placement_state.view, group, node) for node in nodes]
+        ranks_by_checks = [node_check_penalty(placement_state.view, group, node) for node in nodes]
         found.append(
             RankingRule(
                 ranks_by_checks, partial(_checks_reason, placement_state, group, min(ranks_by_checks, default=0))
@@ -67,14 +67,14 @@ def ranking_rules(
         )
     if group.affinity_class_names and (wanted := affinity_nodes(placement_state, group)):
         found.append(RankingRule([node not in wanted for node in nodes], partial(_together, group)))
-    if reads_replicas(placement_state.view, group):
+    if needs_local_read_replica(placement_state.view, group):
         found.append(
             RankingRule(
-                [has_source_primary(placement_state.view, group, node) for node in nodes], partial(_reads, group)
+                [hosts_upstream_primary(placement_state.view, group, node) for node in nodes], partial(_reads, group)
             )
         )
     if group.preferred_owners:
-        order = preferred_order(group, mode, owner)
+        order = ordered_preferred_owners(group, mode, owner)
         ranks = {node: rank for rank, node in enumerate(order)}
         found.append(RankingRule([ranks.get(node, len(order)) for node in nodes], partial(_preferred, group)))
     site = preferred_site(placement_state, group, owner)
@@ -143,9 +143,11 @@ def _stalled(resource: str, node: int, number: int) -> Reason:
 def _checks_reason(placement_state: PlacementState, group: GroupSpec, best: int, node: int, number: int) -> Reason:
     view = placement_state.view
     passed = [
-        one for one in group.needs_checks if (known := check_report(view, one, node)) and known.record.state == "passed"
+        one
+        for one in group.needs_checks
+        if (known := node_check_report(view, one, node)) and known.record.state == "passed"
     ]
-    against = None if passed and number == best else check_obstacle(view, group, node)
+    against = None if passed and number == best else node_check_obstacle(view, group, node)
     return against or Reason(code="checks_passed", node=node, subject=", ".join(passed))
 
 

@@ -7,7 +7,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.workload import GroupSpec, Reason
 
 
-def reads_replicas(view: ClusterView, group: GroupSpec) -> bool:
+def needs_local_read_replica(view: ClusterView, group: GroupSpec) -> bool:
     """Return True if the group must run on a node with a replica of another group's data (`reads_from`).
 
     Always False for a group that has replicas itself, because such a group could end up moving endlessly.
@@ -16,9 +16,9 @@ def reads_replicas(view: ClusterView, group: GroupSpec) -> bool:
     return bool(group.reads_from) and not any(spec.is_replicated for spec in own)
 
 
-def reader_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
+def read_replica_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason if `node` has no usable replica of the group named in `reads_from`; otherwise None."""
-    if has_source_primary(view, group, node):
+    if hosts_upstream_primary(view, group, node):
         return None
     source = view.find(view.groups, group.reads_from)
     for spec in view.resources_of.get(source.id, {}).values() if source is not None else ():
@@ -30,7 +30,7 @@ def reader_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | 
     return Reason(code="no_replica_to_read", node=node, subject=group.reads_from)
 
 
-def has_source_primary(view: ClusterView, group: GroupSpec, node: int) -> bool:
+def hosts_upstream_primary(view: ClusterView, group: GroupSpec, node: int) -> bool:
     """Return True if `node` has the primary of the group from which `group` reads (`reads_from`)."""
     source = view.find(view.groups, group.reads_from)
     assignment = view.assignments.get(source.id) if source is not None else None

@@ -11,12 +11,12 @@ from functools import cached_property
 from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.occupancy import NodeLoad, Occupancy, allocation_of, allocation_on
+from quorate.core.view.occupancy import NodeLoad, NodeLoadTracker, allocation_of, allocation_on
 from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS, FaultDomainKind
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, SeparationLevel
 
-EVACUATION_CODES: Final = frozenset({"node_down", "node_stopping", "node_draining", "node_evicted_soon"})
+EVACUATION_REASON_CODES: Final = frozenset({"node_down", "node_stopping", "node_draining", "node_evicted_soon"})
 """Reason codes that not only exclude a node from placement, but also move all its groups away."""
 _NOWHERE = NodeSpec(node=0, name="")
 
@@ -28,7 +28,7 @@ class PlacementState:
         """Create the placement state. `wall_s` tells which node maintenance has expired; with 0.0, none has."""
         self.view = view
         self.wall_s = wall_s
-        self.occupancy = Occupancy(view.occupancy)
+        self.occupancy = NodeLoadTracker(view.occupancy)
         self.barred: dict[int, Reason] = {}
         """Nodes that take no groups now, each with the reason."""
         available = []

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 MAX_LOCKS_PER_RESOURCE = 100
 
 
-class ProgramLocks:
+class ResourceLockTable:
     """The named locks that the resources on this node hold, indexed by resource host process."""
 
     def __init__(self) -> None:

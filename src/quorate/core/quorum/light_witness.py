@@ -20,13 +20,13 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from quorate.model.base import LocalValue
-from quorate.model.quorum.light_witness import HOLDER_CLOSED, HOLDER_EITHER_NODE, LightWitnessRecord
+from quorate.model.quorum.light_witness import WITNESS_ALLOWS_EITHER_NODE, WITNESS_ALLOWS_NO_NODE, LightWitnessRecord
 
-RECORD_LOST_MESSAGE: Final = "the record of the light witness is lost"
-RECORD_ROLLED_BACK_MESSAGE: Final = "the record of the light witness is older than the one that this node has seen"
+WITNESS_RECORD_LOST_MESSAGE: Final = "the record of the light witness is lost"
+WITNESS_ROLLBACK_MESSAGE: Final = "the record of the light witness is older than the one that this node has seen"
 
 
-class WitnessInputs(LocalValue):
+class TieBreakInputs(LocalValue):
     """One node's inputs to the two-node tie-break: the state of etcd, of its peer, and of the witness record."""
 
     node: int
@@ -48,8 +48,8 @@ class WitnessInputs(LocalValue):
     """True if the other node reports, in its current incarnation, that it has applied its own vote."""
     confirmed: bool = False
     """True if the store has committed a change since this node knew of both votes, and no vote is being changed."""
-    wanted: int = HOLDER_EITHER_NODE
-    """Desired witness record: `HOLDER_EITHER_NODE`, the only node that keeps its vote, or `HOLDER_CLOSED` if no longer
+    wanted: int = WITNESS_ALLOWS_EITHER_NODE
+    """Desired witness record: `WITNESS_ALLOWS_EITHER_NODE`, the only node that keeps its vote, or `WITNESS_ALLOWS_NO_NODE` if no longer
     in use."""
     coordinates: bool = False
     doubt: bool = False
@@ -75,7 +75,7 @@ class WitnessWait(LocalValue):
 LightWitnessStep = ReplaceWitnessRecord | ContinueAlone | WitnessWait
 
 
-def may_remove_other_vote(inputs: WitnessInputs) -> bool:
+def may_remove_other_vote(inputs: TieBreakInputs) -> bool:
     """Return True if this node may remove its peer's etcd vote in a cluster with a file or object witness.
 
     The witness record must name this node, and this node must have no unconfirmed write to that record.
@@ -93,7 +93,7 @@ class ArbitrationDelays(LocalValue):
 
 
 def light_witness_step(
-    inputs: WitnessInputs, waiting_times: ArbitrationDelays, won: LightWitnessRecord | None
+    inputs: TieBreakInputs, waiting_times: ArbitrationDelays, won: LightWitnessRecord | None
 ) -> LightWitnessStep | None:
     """Return this node's next action in the two-node tie-breaker protocol; None if there is nothing to do.
 
@@ -105,17 +105,17 @@ def light_witness_step(
     if inputs.record is None and inputs.seen:
         # What the lost record said, and which node relies on it, is unknown. Only an operator may open a new record,
         # after both nodes have stopped using the light witness.
-        return WitnessWait(RECORD_LOST_MESSAGE)
+        return WitnessWait(WITNESS_RECORD_LOST_MESSAGE)
     if inputs.record is not None and inputs.record.generation < inputs.seen:
-        return WitnessWait(RECORD_ROLLED_BACK_MESSAGE)
+        return WitnessWait(WITNESS_ROLLBACK_MESSAGE)
     return _step_with_quorum(inputs) if inputs.leads else _step_without_quorum(inputs, waiting_times, won)
 
 
-def _step_with_quorum(inputs: WitnessInputs) -> LightWitnessStep | None:
+def _step_with_quorum(inputs: TieBreakInputs) -> LightWitnessStep | None:
     record = inputs.record
     whole = inputs.voters == "both" and inputs.applied and inputs.confirmed
-    if record is None or record.holder == HOLDER_CLOSED:
-        opens = inputs.wanted != HOLDER_CLOSED and (inputs.voters == "alone" or (whole and inputs.coordinates))
+    if record is None or record.holder == WITNESS_ALLOWS_NO_NODE:
+        opens = inputs.wanted != WITNESS_ALLOWS_NO_NODE and (inputs.voters == "alone" or (whole and inputs.coordinates))
         return ReplaceWitnessRecord(inputs.node) if opens else None
     if record.holder == inputs.wanted:
         # Replace the record before a vote is removed, so that a late write of *both* by this node fails.
@@ -124,15 +124,15 @@ def _step_with_quorum(inputs: WitnessInputs) -> LightWitnessStep | None:
             if inputs.wanted == inputs.node and inputs.doubt and inputs.voters == "both"
             else None
         )
-    if record.holder == HOLDER_EITHER_NODE:
+    if record.holder == WITNESS_ALLOWS_EITHER_NODE:
         return ReplaceWitnessRecord(inputs.wanted) if inputs.coordinates or inputs.wanted == inputs.node else None
     if record.holder != inputs.node:
         return None  # only the node that the record names knows which changes it has made alone
-    return ReplaceWitnessRecord(inputs.wanted) if whole or inputs.wanted == HOLDER_CLOSED else None
+    return ReplaceWitnessRecord(inputs.wanted) if whole or inputs.wanted == WITNESS_ALLOWS_NO_NODE else None
 
 
 def _step_without_quorum(
-    inputs: WitnessInputs, waiting_times: ArbitrationDelays, won: LightWitnessRecord | None
+    inputs: TieBreakInputs, waiting_times: ArbitrationDelays, won: LightWitnessRecord | None
 ) -> LightWitnessStep | None:
     record = inputs.record
     if inputs.voters != "both":
@@ -143,7 +143,7 @@ def _step_without_quorum(
         )
     if record is None:
         return WitnessWait("the light witness has no record of this cluster")
-    if record.holder not in {HOLDER_EITHER_NODE, inputs.node}:
+    if record.holder not in {WITNESS_ALLOWS_EITHER_NODE, inputs.node}:
         return WitnessWait(f"node {record.holder} may have changes that are missing on this node")
     if inputs.silent_s < waiting_times.suspicion_s + (0.0 if inputs.head_start else waiting_times.behind_s):
         return WitnessWait("the other node may still be active")

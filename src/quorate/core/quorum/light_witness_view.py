@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label
 from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
-from quorate.model.quorum.light_witness import HOLDER_CLOSED, HOLDER_EITHER_NODE
+from quorate.model.quorum.light_witness import WITNESS_ALLOWS_EITHER_NODE, WITNESS_ALLOWS_NO_NODE
 
 
 def should_give_up_vote(view: ClusterView, node: int) -> bool:
@@ -21,16 +21,16 @@ def should_give_up_vote(view: ClusterView, node: int) -> bool:
 def desired_record_holder(view: ClusterView, node: int, other: int) -> int:
     """Return which node the witness record should name. `other` is the second voter; 0 if there is none."""
     if view.quorum_spec.model != "light_witness":
-        return HOLDER_CLOSED
+        return WITNESS_ALLOWS_NO_NODE
     if not other:
         return node
     own_gives_up, other_gives_up = should_give_up_vote(view, node), should_give_up_vote(view, other)
     if own_gives_up == other_gives_up:
-        return HOLDER_EITHER_NODE
+        return WITNESS_ALLOWS_EITHER_NODE
     return other if own_gives_up else node
 
 
-def has_head_start(view: ClusterView, node: int, other: int) -> bool:
+def has_tie_break_priority(view: ClusterView, node: int, other: int) -> bool:
     """Return True if `node` may claim the witness without extra delay: it owns groups, or `other` owns none."""
     owners = {known.record.owner for known in view.assignments.values()}
     return node in owners or other not in owners
@@ -50,12 +50,12 @@ def may_continue_alone(view: ClusterView, node: int) -> bool:
         status is not None
         and status.reached
         and status.record_opened
-        and status.seen_holder in {HOLDER_EITHER_NODE, node}
+        and status.seen_holder in {WITNESS_ALLOWS_EITHER_NODE, node}
     )
     return view.quorum_spec.model == "light_witness" and allowed and known is not None and bool(known.record.votes)
 
 
-def record_holder(view: ClusterView) -> int:
+def witness_record_holder(view: ClusterView) -> int:
     """Return the node that the witness record names as the only one allowed to continue alone; 0 if none."""
     statuses = (view.quorum_status(node) for node in sorted(view.nodes))
     return next(
@@ -68,7 +68,7 @@ def record_holder(view: ClusterView) -> int:
     )
 
 
-def is_record_converged(view: ClusterView) -> bool:
+def is_witness_record_converged(view: ClusterView) -> bool:
     """Return True if every live voter has read the expected value from the file or object-store witness.
 
     If the quorum model uses no such witness, return True once the witness is removed from the configuration.
@@ -77,7 +77,13 @@ def is_record_converged(view: ClusterView) -> bool:
         return view.quorum_spec.kind not in LIGHT_WITNESS_STORAGE_KINDS
     voters = sorted(view.authority.voters & view.authority.up().keys())
     statuses = [status for node in voters if (status := view.quorum_status(node)) is not None]
-    wanted = HOLDER_EITHER_NODE if len(view.authority.voters) > 1 else voters[0] if voters else HOLDER_EITHER_NODE
+    wanted = (
+        WITNESS_ALLOWS_EITHER_NODE
+        if len(view.authority.voters) > 1
+        else voters[0]
+        if voters
+        else WITNESS_ALLOWS_EITHER_NODE
+    )
     return len(statuses) == len(voters) and all(
         f.reached and f.record_opened and f.seen_holder == wanted for f in statuses
     )
@@ -85,7 +91,7 @@ def is_record_converged(view: ClusterView) -> bool:
 
 def light_witness_problem(view: ClusterView) -> str:
     """Return why the file or object-store witness could not break a tie now; empty if it could."""
-    named = HOLDER_EITHER_NODE
+    named = WITNESS_ALLOWS_EITHER_NODE
     for node in sorted(view.authority.voters & view.authority.up().keys()):
         status = view.quorum_status(node)
         if status is None:
@@ -95,7 +101,7 @@ def light_witness_problem(view: ClusterView) -> str:
         if not status.record_opened:
             return status.problem or "the record of the light witness is not ready yet"
         named = status.seen_holder or named
-    if named != HOLDER_EITHER_NODE and len(view.authority.voters) > 1:
+    if named != WITNESS_ALLOWS_EITHER_NODE and len(view.authority.voters) > 1:
         return (
             f"the record of the light witness names {node_label(view, named)}, so only that node could continue alone"
         )

@@ -29,7 +29,7 @@ class LogRollback(LocalValue):
     """True if the etcd member's database file shows that its Raft log was once longer."""
 
 
-class DelayStart(LocalValue):
+class DelayMemberStart(LocalValue):
     """Decision: delay the start of the local etcd member until a disk rollback can be ruled out."""
 
     older: tuple[int, ...] = ()
@@ -58,7 +58,7 @@ class DataMismatch(LocalValue):
     what: str
 
 
-StartDecision = Literal["start"] | LogRollback | LogAheadOfCluster | DelayStart
+StartDecision = Literal["start"] | LogRollback | LogAheadOfCluster | DelayMemberStart
 
 
 def detect_rollback(own: RaftLogPosition | None, heard: Iterable[Heard]) -> LogRollback | None:
@@ -127,7 +127,7 @@ def decide_member_start(
         return older
     refused_by = tuple(sorted(one.peer.node for one in responses if one.refuses))
     if refused_by:
-        return DelayStart(refused_by=refused_by)
+        return DelayMemberStart(refused_by=refused_by)
     running = [one for one in responses if one.log is not None and one.log_in_use and one.peer.node in seen]
     late = sorted(one.peer.node for one in running if one.log and one.log.is_older_than(seen[one.peer.node]))
     if late:
@@ -135,7 +135,7 @@ def decide_member_start(
         needed = 2 * len(set(led) - set(late)) <= len(others) + 1
         if set(late) & set(led) and needed and waited_s >= RESPONSE_TIMEOUT_S:
             return LogAheadOfCluster(tuple(late))
-        return DelayStart(tuple(late))  # heartbeats tell these voters that their disks are old
+        return DelayMemberStart(tuple(late))  # heartbeats tell these voters that their disks are old
     if any(one.up for one in responses) or set(others) <= {one.peer.node for one in responses}:
         return "start"
-    return "start" if waited_s >= RESPONSE_TIMEOUT_S else DelayStart()
+    return "start" if waited_s >= RESPONSE_TIMEOUT_S else DelayMemberStart()

@@ -62,7 +62,7 @@ def _witness_vote_obstacle(view: ClusterView) -> str:
     )
 
 
-def storage_problem(view: ClusterView) -> str:
+def quorum_storage_problem(view: ClusterView) -> str:
     """Return a message about a fault of the quorum storage or witness; an empty string if it works."""
     if view.quorum_spec.model == "light_witness":
         return light_witness_problem(view)

@@ -6,7 +6,7 @@ storage's lock is free. On storage without locks, that node must first see the c
 plus the self-fencing time.
 
 A node may claim the storage before it has its own cluster lease, because it may need the vote to form the cluster. It
-releases the storage if that lease expires, or is not granted within `ARBITRATION_TIMEOUT_S`. `QuorumStorageController`
+releases the storage if that lease expires, or is not granted within `CLAIM_WITHOUT_LEASE_TIMEOUT_S`. `QuorumStorageController`
 only decides; the caller executes each action and reports the result.
 """
 
@@ -22,12 +22,12 @@ from quorate.model.base import LocalValue
 ControlMode = Literal["hold", "stay", "release"]
 """A node's goal for the quorum storage: claim it (`hold`), keep it only if it has it (`stay`), or `release` it."""
 
-ARBITRATION_TIMEOUT_S: Final = 20.0
+CLAIM_WITHOUT_LEASE_TIMEOUT_S: Final = 20.0
 """A node releases the quorum storage if it gets no lease within this time (QuorumArbitrationTimeMax)."""
 
 HEARTBEATS_PER_CLAIM_READ: Final = 5
 
-MAX_FAILED_STARTS: Final = 5
+MAX_MEMBER_START_FAILURES: Final = 5
 """After this many early exits of the storage's member, the node gives up control, so that another node can try."""
 
 
@@ -35,7 +35,7 @@ class ReadClaim(LocalValue):
     """Action: read from the quorum storage which node controls it."""
 
 
-class TakeControl(LocalValue):
+class ClaimStorage(LocalValue):
     """Action: claim the quorum storage. `still` is the expired claim to replace; None if the storage is free."""
 
     still: Hashable | None
@@ -56,13 +56,13 @@ class StopMember(LocalValue):
     reason: str
 
 
-class ReleaseControl(LocalValue):
+class ReleaseStorage(LocalValue):
     """Action: give up control of the quorum storage, after its etcd member has exited."""
 
     reason: str
 
 
-ControlAction = ReadClaim | TakeControl | RenewClaim | StartMember | StopMember | ReleaseControl
+ControlAction = ReadClaim | ClaimStorage | RenewClaim | StartMember | StopMember | ReleaseStorage
 
 
 class ClaimStatus(LocalValue):
@@ -75,7 +75,7 @@ class ClaimStatus(LocalValue):
     """True if a live holder has locked the quorum storage against other nodes."""
 
 
-def control_grace_period_s(timings: Timings) -> float:
+def claim_grace_period_s(timings: Timings) -> float:
     """Return the seconds for which a node keeps control of the quorum storage after its lease has expired.
 
     The node may need the storage's vote to regain its lease. Also, moving the storage's etcd member during a failover
@@ -174,10 +174,10 @@ class QuorumStorageController:
     def _keep(self, now: float, lease_until: float) -> ControlAction | None:
         if now >= self.expires_at:
             reason = "this node could not renew its control of the quorum storage"
-            return StopMember(at_once=True, reason=reason) if self.member_running else ReleaseControl(reason)
+            return StopMember(at_once=True, reason=reason) if self.member_running else ReleaseStorage(reason)
         reason = self._reason_to_leave(now, lease_until)
         if reason:
-            return StopMember(at_once=False, reason=reason) if self.member_running else ReleaseControl(reason)
+            return StopMember(at_once=False, reason=reason) if self.member_running else ReleaseStorage(reason)
         if now >= self._renew_at():
             return RenewClaim()
         if not self.member_running and self.can_run and now >= self._start_at:
@@ -189,12 +189,12 @@ class QuorumStorageController:
             return "the configuration or a stop requires it"
         if lease_until > now:
             self._lease_seen, self._lease_at = True, now
-        if self._failed_starts >= MAX_FAILED_STARTS:
+        if self._failed_starts >= MAX_MEMBER_START_FAILURES:
             return f"the etcd member on the quorum storage failed {self._failed_starts} times in a row"
-        if self._lease_seen and now >= self._lease_at + control_grace_period_s(self.timings):
+        if self._lease_seen and now >= self._lease_at + claim_grace_period_s(self.timings):
             return "the lease of this node has expired"
-        if not self._lease_seen and now >= self._claimed_at + ARBITRATION_TIMEOUT_S:
-            return f"this node got no lease within {ARBITRATION_TIMEOUT_S:.0f} s"
+        if not self._lease_seen and now >= self._claimed_at + CLAIM_WITHOUT_LEASE_TIMEOUT_S:
+            return f"this node got no lease within {CLAIM_WITHOUT_LEASE_TIMEOUT_S:.0f} s"
         return ""
 
     def _watch(self, now: float) -> ControlAction | None:
@@ -213,7 +213,7 @@ class QuorumStorageController:
 
     def _claim(self, still: Hashable | None) -> ControlAction:
         self._tried_since_read = True  # the node may try only one claim each time it has read the storage
-        return TakeControl(still)
+        return ClaimStorage(still)
 
 
 def has_active_peer(heard: Iterable[Heard]) -> bool:
@@ -221,7 +221,7 @@ def has_active_peer(heard: Iterable[Heard]) -> bool:
     return any(one.up and not one.silent and not one.suspended for one in heard)
 
 
-def desired_control_mode(
+def desired_claim_mode(
     *, here: bool, leaving: bool, lease_held: bool, may_run: bool, alone_for_s: float, timings: Timings
 ) -> ControlMode:
     """Return whether this node should claim, keep or release the quorum storage.

@@ -10,12 +10,17 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.replication import DataAdoption, DurabilityRecord, ReplicaStatus, ReplicationRecord
+from quorate.model.resources.replication import (
+    AuthoritativeDataChoice,
+    DurabilityRecord,
+    ReplicaStatus,
+    ReplicationRecord,
+)
 
 MAX_ABANDONED_DATA_IDS: Final = 8
 
 
-class AdoptData(LocalValue, kw_only=True):
+class MakeDataAuthoritative(LocalValue, kw_only=True):
     """Replica step: declare the local data authoritative, as an operator has requested."""
 
     adoption: int
@@ -27,21 +32,21 @@ def data_identity(data: str, adoption: int) -> str:
     return f"{data}#{adoption}" if adoption else data
 
 
-def adoption_number(data: str) -> int:
+def authoritative_data_number(data: str) -> int:
     """Return the `#N` suffix of a data set id, which grows each time an operator replaces the data; else 0."""
     _, mark, number = data.rpartition("#")
     return int(number) if mark and number.isdecimal() else 0
 
 
-def with_adoption(
-    record: ReplicationRecord, wanted: DataAdoption, nodes: Iterable[int], statuses: Iterable[ReplicaStatus]
+def with_authoritative_data(
+    record: ReplicationRecord, wanted: AuthoritativeDataChoice, nodes: Iterable[int], statuses: Iterable[ReplicaStatus]
 ) -> ReplicationRecord:
     """Return the replication record that begins to make the data on `wanted.node` authoritative.
 
     The caller must ensure that no primary runs or can resume. No replica can be promoted until that node has finished.
     """
-    number = 1 + max(map(adoption_number, (record.data, *(status.data for status in statuses))))
-    previous = record.data.removesuffix(data_identity("", adoption_number(record.data)))
+    number = 1 + max(map(authoritative_data_number, (record.data, *(status.data for status in statuses))))
+    previous = record.data.removesuffix(data_identity("", authoritative_data_number(record.data)))
     return ReplicationRecord(
         data=data_identity("", number),
         durability=(DurabilityRecord(primary=wanted.node),),
@@ -52,17 +57,17 @@ def with_adoption(
     )
 
 
-def adoption_step(
+def authoritative_data_step(
     record: ReplicationRecord, number: int, status: ReplicaStatus, reported: ReplicaStatus | None, used_generation: int
-) -> AdoptData | ReplicationRecord | None:
+) -> MakeDataAuthoritative | ReplicationRecord | None:
     """Return the next step in making this replica's data authoritative: an action, the final record, or None.
 
     `number` is the fencing token. `status` is the replica's current status, and `reported` the one in etcd.
     `used_generation` is the highest data generation (timeline) that is in use elsewhere, for example in an archive.
     """
-    wanted, done = adoption_number(record.data), adoption_number(status.data)
+    wanted, done = authoritative_data_number(record.data), authoritative_data_number(status.data)
     if done < wanted:
-        return AdoptData(adoption=wanted, number=number)
+        return MakeDataAuthoritative(adoption=wanted, number=number)
     if done > wanted or not status.has_reliable_position or reported is None or not reported.is_intact(status.data):
         return None
     generation = 1 + max(record.generation, used_generation, *status.position[:1])

@@ -13,7 +13,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import DurabilityRecord, ReplicaStatus, ReplicationPosition, ReplicationRecord
 
 
-class MissingReports(LocalValue, kw_only=True):
+class MissingPositionReports(LocalValue, kw_only=True):
     """The reports that a primary election waits for: one from the old `primary`, or `needed` from `nodes`."""
 
     primary: int
@@ -41,7 +41,7 @@ def reported_positions(
 
 def missing_reports(
     record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]
-) -> tuple[MissingReports, ...]:
+) -> tuple[MissingPositionReports, ...]:
     """Return which replicas must still report their positions before a primary can be chosen safely.
 
     Each recorded set of synchronous standbys must be covered. Either its primary has reported, or enough of the
@@ -54,11 +54,11 @@ def missing_reports(
         silent = tuple(node for node in one.setting.members if node not in positions)
         if len(silent) >= one.setting.copies:  # a change may exist only on members that have not reported
             needed = len(silent) - max(one.setting.copies - 1, 0)
-            missing.append(MissingReports(primary=one.primary, nodes=silent, needed=needed))
+            missing.append(MissingPositionReports(primary=one.primary, nodes=silent, needed=needed))
     return tuple(missing)
 
 
-def without_discarded(
+def without_discarded_replicas(
     record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]
 ) -> dict[int, ReplicationPosition]:
     """Filter out the positions of replicas whose changes were discarded when data loss was accepted.

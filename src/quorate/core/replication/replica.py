@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from quorate.core.replication.adoption import adoption_number
+from quorate.core.replication.adoption import authoritative_data_number
 from quorate.core.replication.durability import ActiveSyncSetting
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import (
@@ -52,7 +52,7 @@ class ReplicaState(LocalValue):
     """The id of the last user request that the replica has executed."""
 
 
-class SealReplica(LocalValue, kw_only=True):
+class RejectOldPrimary(LocalValue, kw_only=True):
     """Replica step: durably reject primaries with a fencing token below `number`, then report the position."""
 
     number: int
@@ -111,7 +111,7 @@ class Promotion(LocalValue, kw_only=True):
     """The highest position that the replica has reported. Its data may have been replaced since."""
 
 
-ReplicaStep = SealReplica | FollowPrimary | MarkOutOfSync | MarkInSync | RebuildReplica
+ReplicaStep = RejectOldPrimary | FollowPrimary | MarkOutOfSync | MarkInSync | RebuildReplica
 
 
 def may_promote(node: int, record: ReplicationRecord, status: ReplicaStatus) -> bool:
@@ -138,13 +138,13 @@ def next_replica_step(
     if number < status.number:
         return None  # this node has not read the newest assignment yet
     if assignment.phase == "choose" or (assignment.phase == "stop" and assignment.owner == node):
-        return SealReplica(number=number) if status.number < number else None
+        return RejectOldPrimary(number=number) if status.number < number else None
     if assignment.phase != "run" or assignment.owner == node or not record.data:
         return None
     if record.adoption is not None or assignment.owner in record.incomplete:
         return None  # an operator has adopted other data, and no primary has it yet
     if not status.complete and not record.relies_on(node):
-        return RebuildReplica(primary=assignment.owner, number=number, adoption=adoption_number(record.data))
+        return RebuildReplica(primary=assignment.owner, number=number, adoption=authoritative_data_number(record.data))
     if status.complete and status.data == record.data and fits:
         if node not in record.incomplete:
             return FollowPrimary(primary=assignment.owner, number=number)

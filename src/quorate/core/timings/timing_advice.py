@@ -115,7 +115,7 @@ def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
     )
 
 
-def lease_choice_warnings(view: ClusterView, new: ResourceSpec | None = None) -> list[Problem]:
+def unset_lease_warnings(view: ClusterView, new: ResourceSpec | None = None) -> list[Problem]:
     """Warn if the cluster has a disk resource but `lease_ms` is unset. With `new`, only if it is the first disk."""
     has_disk = any(known.record.type in DISK_TYPES for known in view.resources.values())
     is_due = has_disk if new is None else new.type in DISK_TYPES and not has_disk

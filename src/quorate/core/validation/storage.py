@@ -11,7 +11,7 @@ from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.schema.validation import MachineInventory, ValidationCheck
 
-NO_DISK_REASON: Final = "it has no such disk, or is a node of a cluster"
+DISK_NOT_TESTED_MESSAGE: Final = "it has no such disk, or is a node of a cluster"
 
 
 def _lock_problems(measured: Measurements) -> list[Problem]:
@@ -57,7 +57,7 @@ def _reservation_problems(measured: Measurements) -> list[Problem]:
         return []
     found: list[Problem] = []
     for disk in sorted({disk for facts in measured.machines.values() for disk in facts.disks}):
-        uses = {machine: facts.disks.get(disk, NO_DISK_REASON) for machine, facts in measured.machines.items()}
+        uses = {machine: facts.disks.get(disk, DISK_NOT_TESTED_MESSAGE) for machine, facts in measured.machines.items()}
         trials = {machine: trial[disk] for machine, trial in measured.reservations.items() if disk in trial}
         holder = next((machine for machine, outcome in trials.items() if outcome == "held"), "")
         if not holder:

@@ -47,7 +47,7 @@ def healthy_instance_nodes(view: ClusterView, group: str) -> list[int]:
     )
 
 
-def instance_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
+def clone_dependency_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason if a clone instance that `group` depends on is not healthy on `node`; otherwise None.
 
     If there are several, an instance that is failed, stopped or absent is reported before one that is starting.
@@ -72,7 +72,7 @@ def nodes_with_required_instances(view: ClusterView, group: GroupSpec) -> frozen
     Instances that are still starting count only on the group's current owner. They count on every node if no node has
     healthy instances yet, as after a cold start.
     """
-    found = {node: instance_obstacle(view, group, node) for node in view.authority.up()}
+    found = {node: clone_dependency_obstacle(view, group, node) for node in view.authority.up()}
     working = {node for node, why in found.items() if why is None}
     known = view.assignments.get(group.id)
     waiting = found.keys() & {known.record.owner if known is not None else 0} if working else found.keys()

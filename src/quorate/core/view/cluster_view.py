@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final, TypeVar
 
 from quorate.core.authority.authority_view import AuthorityView, Versioned
-from quorate.core.view.occupancy import Occupancy, allocation_of
+from quorate.core.view.occupancy import NodeLoadTracker, allocation_of
 from quorate.model import keys
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.backup.checkpoint import CheckpointState
@@ -191,7 +191,7 @@ class ClusterView:
         self.facts: dict[tuple[int, str], Versioned[GroupStatus]] = {}
         self._statuses_of: dict[str, dict[int, Versioned[GroupStatus]]] = {}
         """The same statuses indexed by group, because few of a cluster's many nodes report on any one group."""
-        self.occupancy = Occupancy()
+        self.occupancy = NodeLoadTracker()
         self.backup: Versioned[BackupStatus] | None = None
         self.checkpoints: dict[tuple[str, str], Versioned[CheckpointState]] = {}
         """The states of checkpoints, by resource and checkpoint."""

@@ -12,7 +12,7 @@ from quorate.model.base import LocalValue, MutableState
 
 MAX_CLOCK_SKEW_S: Final = 3.0
 """The tolerated clock skew between two nodes when their reported times are compared, in seconds."""
-MAX_FUTURE_TIMESTAMPS: Final = 10_000
+MAX_TRACKED_FUTURE_TIMES: Final = 10_000
 
 
 class FutureTimestampTracker(MutableState):
@@ -29,7 +29,7 @@ class FutureTimestampTracker(MutableState):
         if at_s <= wall_s and at_s not in self._met_s:
             return at_s
         met_s = self._met_s[at_s] = min(self._met_s.pop(at_s, wall_s), wall_s)
-        if len(self._met_s) > MAX_FUTURE_TIMESTAMPS:
+        if len(self._met_s) > MAX_TRACKED_FUTURE_TIMES:
             del self._met_s[next(iter(self._met_s))]
         return met_s
 

@@ -3,7 +3,7 @@
 A group that should be online counts toward the load of its owner. A moving group counts on its target node, and also on
 its old node until it has stopped there. The totals are updated incrementally.
 
-`Occupancy(base)` creates a copy-on-write overlay, for trying out placement decisions.
+`NodeLoadTracker(base)` creates a copy-on-write overlay, for trying out placement decisions.
 """
 
 from __future__ import annotations
@@ -72,10 +72,10 @@ class Allocation(LocalValue):
 EMPTY_LOAD = NodeLoad()
 
 
-class Occupancy:
+class NodeLoadTracker:
     """Tracks the groups, used capacity and affinity classes of every node, for placement."""
 
-    def __init__(self, base: Occupancy | None = None) -> None:
+    def __init__(self, base: NodeLoadTracker | None = None) -> None:
         """Create an empty tracker, or a copy-on-write overlay of `base`, which must not change meanwhile."""
         self._base = base
         self._loads: dict[int, NodeLoad] = dict(base.nodes()) if base is not None else {}
@@ -103,9 +103,9 @@ class Occupancy:
         """Return the loads of all nodes that host groups or have hosted groups before."""
         return self._loads.items()
 
-    def copy(self) -> Occupancy:
+    def copy(self) -> NodeLoadTracker:
         """Return a copy that changes independently of this object."""
-        made = Occupancy()
+        made = NodeLoadTracker()
         made._loads = {node: load.copy() for node, load in self._loads.items()}
         made._own = set(made._loads)
         made._shares = dict(self._shares)

@@ -21,7 +21,7 @@ from quorate.model.resources.resource_type import Manifest, resolve_properties
 from quorate.runtime.command_lines import python_module_argv
 from quorate.schema.resource_types import TypeCheck
 
-RULE_TIMEOUT_S: Final = 600.0
+CONFORMANCE_RULE_TIMEOUT_S: Final = 600.0
 
 
 def check_on_machine(
@@ -81,7 +81,7 @@ def run_conformance_test_on(
 
 def _next_line(process: subprocess.Popen[bytes]) -> bytes:
     assert process.stdout is not None
-    timer = threading.Timer(RULE_TIMEOUT_S, process.kill)
+    timer = threading.Timer(CONFORMANCE_RULE_TIMEOUT_S, process.kill)
     timer.start()
     try:
         return process.stdout.readline()

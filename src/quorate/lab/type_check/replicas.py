@@ -37,7 +37,7 @@ WRITE_TIMEOUT_S: Final = 10
 READY_TIMEOUT_S: Final = 120.0
 """Timeout until clients can write again, or until all replicas are in sync."""
 TYPICAL_FAILOVER_S: Final = 5.0
-TYPICAL_CATCH_UP_S: Final = 1.5
+TYPICAL_REPLICA_CATCH_UP_S: Final = 1.5
 MIN_WRITES_AFTER_FAILURE: Final = 20
 MAX_FIRST_WRITE_ATTEMPTS: Final = 3
 FIRST_READ_TIMEOUT_S: Final = 2.0
@@ -255,7 +255,7 @@ class FaultInjector:
         self._scenario.wait_until(
             "the previous primary is back", lambda: self._is_up(previous), READY_TIMEOUT_S, eager=True
         )
-        time.sleep(self._choose.uniform(0.0, TYPICAL_CATCH_UP_S))
+        time.sleep(self._choose.uniform(0.0, TYPICAL_REPLICA_CATCH_UP_S))
         self._lab.power_off(current)
         self._lab.power_on(current, CLI_ARGV)
         yield

@@ -43,7 +43,7 @@ CANCELLATION_TIMEOUT_S: Final = 10.0
 SETTLE_TIMEOUT_S: Final = 2.0
 START_INTERRUPTION_POINTS: Final = (0.0, 0.3, 0.7)
 """The points at which a start is interrupted, as fractions of its normal duration."""
-MAX_INVALID_VALUES: Final = 8
+MAX_INVALID_VALUES_TESTED: Final = 8
 
 OVERLAID_HOST_DIRECTORIES: Final = (
     "/home",
@@ -232,7 +232,7 @@ class ConformanceTest:
     async def check_invalid_values(self) -> None:
         """Invalid values give an error with a reason, and leave nothing behind."""
         for definition in [one for one in self._kind.manifest.properties if one.name in self._given][
-            :MAX_INVALID_VALUES
+            :MAX_INVALID_VALUES_TESTED
         ]:
             wrong = _invalid_value(definition)
             try:

@@ -27,7 +27,7 @@ PACEMAKER_ONLY_AGENTS: Final = {
     "fence_evacuate",
 }
 """Agents that rely on Pacemaker for unfencing, or for running other services."""
-NON_POWER_AGENTS: Final = {
+AGENTS_WITHOUT_POWER_OFF: Final = {
     *("fence_kdump", "fence_heuristics_ping", "fence_ack_manual"),
     *("fence_brocade", "fence_cisco_mds", "fence_sanbox2", "fence_ifmib"),
 }

@@ -14,7 +14,7 @@ MAX_RECORDED_PAUSES: Final = 20
 PAUSE_RETENTION_S: Final = 30 * 86_400.0
 
 
-class SuspensionReport(Value, frozen=True, kw_only=True):
+class LeaseGapReport(Value, frozen=True, kw_only=True):
     """A node's report of a period without a lease, written after it has regained one."""
 
     at_s: float
@@ -47,5 +47,5 @@ class NodePause(Value, frozen=True, kw_only=True):
 class LeaseExpiryStatus(Value, frozen=True, kw_only=True):
     """A node's status record of its last lease expiry, and of its longest recent stalls and network outages."""
 
-    resumption: SuspensionReport | None = None
+    resumption: LeaseGapReport | None = None
     pauses: tuple[NodePause, ...] = ()

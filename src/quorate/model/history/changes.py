@@ -31,7 +31,7 @@ class KeyEdit(Value, frozen=True, kw_only=True):
     after: JsonObject | None = None
 
 
-class ChangeValues(Value, frozen=True, kw_only=True):
+class ChangeEditsRecord(Value, frozen=True, kw_only=True):
     """The old and new values of one configuration change, stored under the id of its audit record."""
 
     edits: tuple[KeyEdit, ...] = ()
@@ -47,17 +47,17 @@ class HistoryPrunePoint(Value, frozen=True, kw_only=True):
     revision: int
 
 
-def pack_edits(edits: tuple[KeyEdit, ...]) -> ChangeValues:
+def pack_edits(edits: tuple[KeyEdit, ...]) -> ChangeEditsRecord:
     """Build the history record for a change's edits. Large edits are compressed, and oversized ones are omitted."""
     plain = encode(edits)
     if len(plain) < COMPRESSION_THRESHOLD_BYTES:
-        return ChangeValues(edits=edits)
+        return ChangeEditsRecord(edits=edits)
     packed = zlib.compress(plain)
     too_large = len(plain) > MAX_UNCOMPRESSED_BYTES or len(packed) > MAX_COMPRESSED_BYTES
-    return ChangeValues(left_out=len(edits)) if too_large else ChangeValues(packed=packed)
+    return ChangeEditsRecord(left_out=len(edits)) if too_large else ChangeEditsRecord(packed=packed)
 
 
-def unpack_edits(record: ChangeValues, where: str) -> tuple[KeyEdit, ...]:
+def unpack_edits(record: ChangeEditsRecord, where: str) -> tuple[KeyEdit, ...]:
     """Return the edits in a history record, decompressed if needed. Raise CorruptData if they are invalid."""
     if not record.packed:
         return record.edits

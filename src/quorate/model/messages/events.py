@@ -10,11 +10,11 @@ from typing import Final
 
 from quorate.model.messages.message import Message, Messages
 
-MANUAL_CHANGE_REMEDY: Final = "`quorate history list` shows who made the change, when and why."
+CHANGE_HISTORY_HINT: Final = "`quorate history list` shows who made the change, when and why."
 
 EVENTS: Final[Messages] = {
-    "cluster_changed": Message("cluster {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
-    "cluster_renamed": Message("cluster {previous} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
+    "cluster_changed": Message("cluster {name} was changed: {fields:PROPERTIES}", cause=CHANGE_HISTORY_HINT),
+    "cluster_renamed": Message("cluster {previous} was renamed to {name}", cause=CHANGE_HISTORY_HINT),
     "coordinator_changed": Message(
         "{name!n} is the coordinator now (epoch {epoch:NUMBER})",
         cause="The previous coordinator failed, was stopped, or gave its role to this node.",
@@ -28,33 +28,33 @@ EVENTS: Final[Messages] = {
         "the failure inside resource {name} is over",
         cause="The type of the resource does not report the failure any more.",
     ),
-    "resource_type_changed": Message("resource type {name} has a new version", cause=MANUAL_CHANGE_REMEDY),
-    "resource_type_created": Message("resource type {name} was registered", cause=MANUAL_CHANGE_REMEDY),
-    "resource_type_deleted": Message("resource type {name} was unregistered", cause=MANUAL_CHANGE_REMEDY),
+    "resource_type_changed": Message("resource type {name} has a new version", cause=CHANGE_HISTORY_HINT),
+    "resource_type_created": Message("resource type {name} was registered", cause=CHANGE_HISTORY_HINT),
+    "resource_type_deleted": Message("resource type {name} was unregistered", cause=CHANGE_HISTORY_HINT),
     "alert_receiver_changed": Message(
-        "alert receiver {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY
+        "alert receiver {name} was changed: {fields:PROPERTIES}", cause=CHANGE_HISTORY_HINT
     ),
-    "alert_receiver_created": Message("alert receiver {name} was created", cause=MANUAL_CHANGE_REMEDY),
-    "alert_receiver_deleted": Message("alert receiver {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
-    "check_changed": Message("check {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
-    "check_created": Message("check {name} was created", cause=MANUAL_CHANGE_REMEDY),
-    "check_deleted": Message("check {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
-    "fault_domains_changed": Message("the fault domains were changed", cause=MANUAL_CHANGE_REMEDY),
-    "fence_device_changed": Message("fence device {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
-    "fence_device_created": Message("fence device {name} was created", cause=MANUAL_CHANGE_REMEDY),
-    "fence_device_deleted": Message("fence device {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
+    "alert_receiver_created": Message("alert receiver {name} was created", cause=CHANGE_HISTORY_HINT),
+    "alert_receiver_deleted": Message("alert receiver {name} was deleted", cause=CHANGE_HISTORY_HINT),
+    "check_changed": Message("check {name} was changed: {fields:PROPERTIES}", cause=CHANGE_HISTORY_HINT),
+    "check_created": Message("check {name} was created", cause=CHANGE_HISTORY_HINT),
+    "check_deleted": Message("check {name} was deleted", cause=CHANGE_HISTORY_HINT),
+    "fault_domains_changed": Message("the fault domains were changed", cause=CHANGE_HISTORY_HINT),
+    "fence_device_changed": Message("fence device {name} was changed: {fields:PROPERTIES}", cause=CHANGE_HISTORY_HINT),
+    "fence_device_created": Message("fence device {name} was created", cause=CHANGE_HISTORY_HINT),
+    "fence_device_deleted": Message("fence device {name} was deleted", cause=CHANGE_HISTORY_HINT),
     "group_assigned": Message(
         "group {name} is assigned to {owner!n}: {cause}",
         cause="The node is the owner of the group now, and starts the group if the group should be online.",
     ),
-    "group_changed": Message("group {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
-    "group_created": Message("group {name} was created", cause=MANUAL_CHANGE_REMEDY),
-    "group_deleted": Message("group {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
+    "group_changed": Message("group {name} was changed: {fields:PROPERTIES}", cause=CHANGE_HISTORY_HINT),
+    "group_created": Message("group {name} was created", cause=CHANGE_HISTORY_HINT),
+    "group_deleted": Message("group {name} was deleted", cause=CHANGE_HISTORY_HINT),
     "group_leaving": Message(
         "group {name} moves from {owner!n} to {to!n}: {cause}",
         cause="The group first stops on its current owner, and is then assigned to the other node.",
     ),
-    "group_renamed": Message("group {previous} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
+    "group_renamed": Message("group {previous} was renamed to {name}", cause=CHANGE_HISTORY_HINT),
     "incident": Message(
         "{summary}",
         cause="A node or a resource failed, and the failover of all affected groups has ended. SUMMARY says "
@@ -131,7 +131,7 @@ EVENTS: Final[Messages] = {
         cause="The cluster does not admit the node until the quarantine is over, unless the quorum needs the "
         "node (`quarantine_threshold`, `quarantine_duration_s`).",
     ),
-    "node_renamed": Message("{previous!n} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
+    "node_renamed": Message("{previous!n} was renamed to {name}", cause=CHANGE_HISTORY_HINT),
     "node_resumed": Message("{name!n} takes groups again", cause="Somebody ended the pause or drain of the node."),
     "node_stopping": Message(
         "{name!n} is stopping",
@@ -151,15 +151,15 @@ EVENTS: Final[Messages] = {
         "{name!n} is not in quarantine any more",
         cause="Somebody ended the quarantine, so the node can be admitted now.",
     ),
-    "quorum_changed": Message("the quorum settings were changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
+    "quorum_changed": Message("the quorum settings were changed: {fields:PROPERTIES}", cause=CHANGE_HISTORY_HINT),
     "reconnected": Message(
         "earlier events may be missing. Read the current state of the cluster",
         cause="The client has just begun to watch, or it was disconnected for so long that this node has deleted older "
         "events. Or another node responds now, or the daemon of the node restarted.",
     ),
-    "resource_changed": Message("resource {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
-    "resource_created": Message("resource {name} was created", cause=MANUAL_CHANGE_REMEDY),
-    "resource_deleted": Message("resource {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
+    "resource_changed": Message("resource {name} was changed: {fields:PROPERTIES}", cause=CHANGE_HISTORY_HINT),
+    "resource_created": Message("resource {name} was created", cause=CHANGE_HISTORY_HINT),
+    "resource_deleted": Message("resource {name} was deleted", cause=CHANGE_HISTORY_HINT),
     "resource_locked": Message(
         "resource {name} is locked by its type: {detail}",
         cause="The group cannot move or stop until the type unlocks the resource, for example after a backup.",
@@ -172,8 +172,8 @@ EVENTS: Final[Messages] = {
         "resource {name} is not in maintenance any more",
         cause="Somebody ended the maintenance of the resource, its time is over, or the resource went offline.",
     ),
-    "resource_regrouped": Message("resource {name} was moved to group {group}", cause=MANUAL_CHANGE_REMEDY),
-    "resource_renamed": Message("resource {previous} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
+    "resource_regrouped": Message("resource {name} was moved to group {group}", cause=CHANGE_HISTORY_HINT),
+    "resource_renamed": Message("resource {previous} was renamed to {name}", cause=CHANGE_HISTORY_HINT),
     "resource_state": Message(
         "resource {name} is {state} on {owner!n}{detail:[: DETAIL]}",
         cause="The owner reported a new state of the resource.",
@@ -186,10 +186,10 @@ EVENTS: Final[Messages] = {
         cause="Another program had started the resource. The property `already_running_action` of the resource "
         "decides what the cluster does.",
     ),
-    "set_changed": Message("group set {name} was changed: {fields:PROPERTIES}", cause=MANUAL_CHANGE_REMEDY),
-    "set_created": Message("group set {name} was created", cause=MANUAL_CHANGE_REMEDY),
-    "set_deleted": Message("group set {name} was deleted", cause=MANUAL_CHANGE_REMEDY),
-    "set_renamed": Message("group set {previous} was renamed to {name}", cause=MANUAL_CHANGE_REMEDY),
+    "set_changed": Message("group set {name} was changed: {fields:PROPERTIES}", cause=CHANGE_HISTORY_HINT),
+    "set_created": Message("group set {name} was created", cause=CHANGE_HISTORY_HINT),
+    "set_deleted": Message("group set {name} was deleted", cause=CHANGE_HISTORY_HINT),
+    "set_renamed": Message("group set {previous} was renamed to {name}", cause=CHANGE_HISTORY_HINT),
 }
 """The events that `quorate events` shows."""
 

@@ -14,7 +14,7 @@ AlertMode = Literal["mail", "webhook", "command"]
 AlertSeverity = Literal["error", "warning"]
 INCIDENT_ALERT_KIND: Final = "incident"
 """The kind of an alert about a failure that moved groups. All other kinds are codes of problems."""
-CANNOT_REPORT_ALERT_KIND: Final = "node_cannot_report"
+STORE_UNREACHABLE_ALERT_KIND: Final = "node_cannot_report"
 """The kind of alert that a node sends while it cannot reach the cluster database."""
 
 

@@ -17,7 +17,7 @@ QuorumStorageKind = Literal["", "directory", "block_device", "witness", "share",
 `share`, `s3` and `azure` contain the record of a light witness."""
 
 LIGHT_WITNESS_STORAGE_KINDS: Final = frozenset[QuorumStorageKind]({"share", "s3", "azure"})
-QUORUM_RESOURCE_MODELS: Final = frozenset[QuorumModel]({"node_and_disk_majority", "disk_only"})
+MODELS_WITH_QUORUM_RESOURCE: Final = frozenset[QuorumModel]({"node_and_disk_majority", "disk_only"})
 """The models in which the quorum resource has an etcd member."""
 
 QUORUM_RESOURCE_VOTER_ID: Final = 0

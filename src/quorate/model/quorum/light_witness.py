@@ -9,9 +9,9 @@ from typing import Final
 
 from quorate.model.base import Value
 
-HOLDER_EITHER_NODE: Final = 0
+WITNESS_ALLOWS_EITHER_NODE: Final = 0
 """The value of `holder` if either node may continue alone."""
-HOLDER_CLOSED: Final = -1
+WITNESS_ALLOWS_NO_NODE: Final = -1
 """The value of `holder` if no node may continue alone, because the light witness is being removed."""
 
 

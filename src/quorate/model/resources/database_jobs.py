@@ -13,7 +13,7 @@ POSTGRESQL_DATA_DIRECTORY: Final = "/var/lib/postgresql/quorate"
 NO_BACKUPS_MESSAGE: Final = "this database has no backups; set its property backup_options"
 DATABASE_JOB_OPERATION: Final = "job"
 """The type's operation that takes a `DatabaseJobRequest` and returns a `DatabaseJobStatus`."""
-BACKUP_WRITER_KEY: Final = "postgresql-backups"
+BACKUP_WRITE_PERMISSION_KEY: Final = "postgresql-backups"
 """The key of the stored value that lets a resource write to its backup repository. A cluster restore omits it."""
 
 
@@ -77,7 +77,7 @@ class DatabaseBackup(Value, frozen=True, kw_only=True):
     """The size of the database."""
 
 
-class AdoptableData(Value, frozen=True, kw_only=True):
+class ReusableDataDirectory(Value, frozen=True, kw_only=True):
     """An existing or restored PostgreSQL data directory that a resource can take over as its data."""
 
     directory: str = field(name="folder")
@@ -97,7 +97,7 @@ class DatabaseJobStatus(Value, frozen=True, kw_only=True):
     progress: str = ""
     backups: tuple[DatabaseBackup, ...] = ()
     """The result of `list`, `backup`, `take`, `plan` and `verify`, the oldest first."""
-    found: AdoptableData | None = None
+    found: ReusableDataDirectory | None = None
     """The result of `restore` and `inspect`."""
     archived_s: float = 0.0
     """The wall time up to which `archive` or `verify` has all commits. For `plan`: when WAL was last archived."""

@@ -43,7 +43,7 @@ def settings_digest(spec: ResourceSpec) -> str:
     )
 
 
-def has_passed_probation(digest: str, proven: Iterable[str]) -> bool:
+def is_known_good_digest(digest: str, proven: Iterable[str]) -> bool:
     """Return True if a resource's configuration `digest` is among the known-good digests in `proven`.
 
     Per-node overrides are ignored: a bad override affects only one node, so it must not prevent a failover.

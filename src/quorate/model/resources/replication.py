@@ -63,7 +63,7 @@ class DurabilityRecord(Value, frozen=True, kw_only=True):
     setting: CommitQuorum = PRIMARY_ONLY_QUORUM
 
 
-class DataAdoption(Value, frozen=True, kw_only=True):
+class AuthoritativeDataChoice(Value, frozen=True, kw_only=True):
     """An administrator's decision that one node's data replaces that of all other replicas, as after a restore."""
 
     node: int
@@ -82,7 +82,7 @@ class ReplicationRecord(Value, frozen=True, kw_only=True):
     """The highest generation given to a primary."""
     incomplete: tuple[int, ...] = ()
     """Nodes whose replicas may be incomplete because they are being rebuilt. No durability record names them."""
-    adoption: DataAdoption | None = None
+    adoption: AuthoritativeDataChoice | None = None
     """The adoption that its node has not executed yet (`core.replication.adoption`)."""
     given_up: tuple[str, ...] = ()
     """The data identities from before adoptions, the newest first. A rebuild may overwrite such data."""
@@ -92,7 +92,7 @@ class ReplicationRecord(Value, frozen=True, kw_only=True):
         return any(node == one.primary or node in one.setting.members for one in self.durability)
 
 
-class AcceptedLoss(Value, frozen=True, kw_only=True):
+class DataLossApproval(Value, frozen=True, kw_only=True):
     """An administrator's decision to continue without missing replicas, at the risk of losing commits."""
 
     number: int

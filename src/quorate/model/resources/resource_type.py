@@ -218,7 +218,7 @@ class PropertyRejection(Value, frozen=True, kw_only=True):
     """True if the resource can run, and `reason` only says why its group needs a watchdog or fencing."""
 
 
-def parse_private_properties(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
+def parse_type_properties(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Parse user input for type-specific properties, such as `5s` or `192.0.2.10/24`, into typed values.
 
     An unparsable value is left unchanged, so that `check_properties` reports it.

@@ -14,7 +14,7 @@ from quorate.model.old_names import with_current_names, with_stored_names
 from quorate.model.resources.health_check import HealthCheckResult
 from quorate.model.resources.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.resources.proofs import ProofLevel
-from quorate.model.resources.replication import AcceptableLoss, AcceptedLoss, ReplicaRequest
+from quorate.model.resources.replication import AcceptableLoss, DataLossApproval, ReplicaRequest
 from quorate.model.security.secret import Secret
 
 PropertyValue = None | bool | int | float | str | list[str | int | float | bool]
@@ -267,7 +267,7 @@ class GroupIntent(Value, frozen=True, kw_only=True):
     only."""
     ignore_start_order: bool = False
     """If true, the newest request to bring the group online does not wait for dependencies or the start order."""
-    accepted_loss: AcceptedLoss | None = None
+    accepted_loss: DataLossApproval | None = None
     """The latest decision to continue without missing replicas."""
     replica_requests: dict[int, ReplicaRequest] = {}
     """The newest request to restart or rebuild a replica, by node."""

@@ -10,7 +10,7 @@ RoleName = Literal["viewer", "operator", "administrator"]
 
 DEFAULT_VALIDITY_DAYS: Final = 365
 MAX_VALIDITY_DAYS: Final = 3 * 365
-MIN_RENEWABLE_DAYS: Final = 120
+MIN_RENEWABLE_VALIDITY_DAYS: Final = 120
 """Certificates that are issued for fewer days are not renewed, because they are meant to expire."""
 
 
@@ -30,4 +30,4 @@ class UserCertificate(Value, frozen=True, kw_only=True):
     @property
     def is_renewable(self) -> bool:
         """Return True if the user may renew the certificate. Short-lived certificates are meant to expire."""
-        return self.days >= MIN_RENEWABLE_DAYS
+        return self.days >= MIN_RENEWABLE_VALIDITY_DAYS

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ssl
 from pathlib import Path
 
-from quorate.adapters.encryption import read_keyring_file
+from quorate.adapters.encryption import keyring_from_file
 from quorate.files import key_names
 from quorate.model.problems import Problem, error
 from quorate.node.config.identity import Identity, SavedCluster
@@ -52,7 +52,7 @@ def _check_heartbeat_key(path: Path) -> list[Problem]:
 
 def _check_secret_keys(path: Path) -> list[Problem]:
     try:
-        read_keyring_file(path).check()
+        keyring_from_file(path).check()
     except DecryptionError as problem:
         return [_damaged(path, problem)]
     return []

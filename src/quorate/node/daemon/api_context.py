@@ -53,7 +53,7 @@ METRICS_RETRY_INTERVAL_S = 0.3
 STORAGE_CHECK_TIMEOUT_S = 5.0
 PREFLIGHT_TIMEOUT_S: Final = 2.0
 """Seconds after which an unresponsive check process is killed."""
-MAX_CONCURRENT_CHECKS: Final = 4
+MAX_CONCURRENT_PREFLIGHTS: Final = 4
 
 
 class ApiContext:
@@ -202,7 +202,7 @@ class PreflightRunner:
 
     def __init__(self, timeout_s: float = PREFLIGHT_TIMEOUT_S) -> None:
         self._timeout_s = timeout_s
-        self._slots = asyncio.Semaphore(MAX_CONCURRENT_CHECKS)
+        self._slots = asyncio.Semaphore(MAX_CONCURRENT_PREFLIGHTS)
 
     async def run(self, request: PreflightRequest) -> PreflightResult | None:
         """Run the resource type's check and return its response, or None on a timeout."""

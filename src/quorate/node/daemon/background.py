@@ -47,7 +47,7 @@ from quorate.node.tasks.local_alerts import LocalAlertTask
 from quorate.node.tasks.monitor_heartbeats import MonitorHeartbeatTask
 from quorate.node.tasks.networks import NetworkTask
 from quorate.node.tasks.peer_reachability import PeerReachabilityTask
-from quorate.node.tasks.read_position import ReadPositionTask
+from quorate.node.tasks.read_position import LastReadRevisionTask
 from quorate.node.tasks.retention import RetentionTask
 from quorate.node.tasks.store_snapshot import StoreSnapshotTask
 from quorate.node.tasks.stray_resources import StrayResourceProbeTask
@@ -110,7 +110,7 @@ class BackgroundTasks:
         )
         self.monitors = MonitorHeartbeatTask(context, api.alert_sender, api.secret_keys)
         self.store_snapshot = StoreSnapshotTask(context, self._pack_snapshot)
-        self.read_position = ReadPositionTask(context)
+        self.read_position = LastReadRevisionTask(context)
         self.upgrade = UpgradeTask(context, api, listeners.listening)
         self.member_age = RollbackGuard(context, self._has_store_lost_changes, self._is_etcd_member)
         self.shared_keys = KeyRotationTask(

@@ -9,7 +9,7 @@ from quorate.node.context import NodeContext
 from quorate.wire.sentinel_channel import EndProcess, MemberProgress
 
 
-def abandon_replaced_store(context: NodeContext) -> bool:
+def stop_if_quorum_was_forced(context: NodeContext) -> bool:
     """Stop all resources and etcd, and return True, if heartbeats show that quorum was forced without this node.
 
     The daemon must then exit. etcd cannot detect a forced quorum itself: as a sole voter, it contacts no other member.

@@ -24,7 +24,7 @@ from quorate.model.resources.workload import (
 )
 from quorate.wire import host_channel as channel
 
-CONTROL_TIMEOUT_S: Final = 8.0
+RESOURCE_OPERATION_TIMEOUT_S: Final = 8.0
 """The timeout of a control operation. It is shorter than that of a node that has forwarded the request."""
 RECONNECT_INTERVAL_S = 0.02
 
@@ -281,7 +281,7 @@ class HostConnection:
         self._pending[request] = asyncio.get_running_loop().create_future()
         self._write(channel.ControlRequest(request, resource, verb, body))
         try:
-            await asyncio.wait({self._pending[request]}, timeout=CONTROL_TIMEOUT_S)
+            await asyncio.wait({self._pending[request]}, timeout=RESOURCE_OPERATION_TIMEOUT_S)
         finally:
             waiting = self._pending.pop(request)
         if waiting.done() and (waiting.result().problem or waiting.result().body is not None):

@@ -17,8 +17,8 @@ from functools import partial
 from pathlib import Path
 
 from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
-from quorate.core.programs.program_locks import ProgramLocks
-from quorate.core.replication.adoption import AdoptData
+from quorate.core.programs.program_locks import ResourceLockTable
+from quorate.core.replication.adoption import MakeDataAuthoritative
 from quorate.core.replication.durability import ActiveSyncSetting, ApplySyncSetting
 from quorate.core.replication.replica import (
     CloseReplica,
@@ -26,8 +26,8 @@ from quorate.core.replication.replica import (
     FollowPrimary,
     OpenReplica,
     RebuildReplica,
+    RejectOldPrimary,
     ReplicaState,
-    SealReplica,
 )
 from quorate.model.base import replace
 from quorate.model.resources.clones import instance_id, strip_instance_suffix
@@ -81,7 +81,7 @@ class HostConnections:
         """The hook that saves a stopped resource's checkpoints before its stop is reported."""
         self.handle_program_request: Callable[[str, RequestToCluster], Awaitable[ProgramAnswer | None]] | None = None
         """The handler of programs' requests. It gets the name of the program's resource host."""
-        self.locks = ProgramLocks()
+        self.locks = ResourceLockTable()
         self._delayed_reports: dict[str, object] = {}
         """For each resource whose report is delayed: an object that identifies the newest report."""
         self._waiting_inventories: dict[str, frozenset[str]] = {}
@@ -214,7 +214,7 @@ class HostConnections:
                 connection.close(spec.id, deleted=False)
             case CreateInitialData():
                 connection.send_replica_step(order("create"))
-            case SealReplica():
+            case RejectOldPrimary():
                 connection.send_replica_step(order("seal"))
             case FollowPrimary(primary=primary, request=request):
                 connection.send_replica_step(replace(order("follow", primary), request=request))
@@ -222,7 +222,7 @@ class HostConnections:
                 connection.send_replica_step(
                     replace(order("rebuild", primary), adoption=self._adoption(spec, adoption))
                 )
-            case AdoptData(adoption=adoption):
+            case MakeDataAuthoritative(adoption=adoption):
                 connection.send_replica_step(replace(order("adopt"), adoption=self._adoption(spec, adoption)))
             case ApplySyncSetting(setting=setting):
                 connection.send_replica_step(order("acknowledge", setting=setting))

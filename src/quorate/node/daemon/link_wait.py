@@ -91,7 +91,7 @@ def unusable_networks(addresses: Mapping[str, str], usable_addresses: frozenset[
     return tuple(sorted(name for name, text in addresses.items() if not _usable(text, usable_addresses)))
 
 
-def lost_addresses(
+def addresses_if_all_links_down(
     addresses: Mapping[str, str], quiet: Iterable[str], usable_addresses: frozenset[str] | None
 ) -> tuple[str, ...]:
     """Return this node's heartbeat addresses if all their links are down, or () if any link may be up.

@@ -13,7 +13,7 @@ import signal
 import sys
 
 from quorate.adapters.alerts import RealAlertSender
-from quorate.adapters.encryption import read_keyring_file
+from quorate.adapters.encryption import keyring_from_file
 from quorate.adapters.fencing import FenceAgentRunner
 from quorate.adapters.process.proc import received_packet_count
 from quorate.model.problems import Refused
@@ -88,7 +88,7 @@ class Daemon:
             context,
             agents=FenceAgentRunner(context.settings.fence_agents),
             alert_sender=RealAlertSender(),
-            secret_keys=read_keyring_file(file_paths.secret_keys),
+            secret_keys=keyring_from_file(file_paths.secret_keys),
             paths=lambda: decisions.paths,
             problems=lambda: self._problems.all(),  # noqa: PLW0108 - created below
             votes_waiting=lambda: self._votes.wait_reason,

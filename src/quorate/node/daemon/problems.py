@@ -20,7 +20,7 @@ from quorate.node.context import NodeContext
 from quorate.node.daemon.api_listeners import ApiListeners
 from quorate.node.daemon.background import BackgroundTasks
 from quorate.node.daemon.forced_quorum import split_brain_problems
-from quorate.node.daemon.link_wait import LinkWaiter, addresses_with_carrier, lost_addresses
+from quorate.node.daemon.link_wait import LinkWaiter, addresses_if_all_links_down, addresses_with_carrier
 from quorate.node.keys.certificate_renewal import check_certificate_not_before
 from quorate.node.quorum.light_witness import LightWitnessTask
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
@@ -74,7 +74,7 @@ class LocalProblemCollector(LocalValue):
         context, report = self.context, self.context.report
         lease_over = report is not None and report.lease_until <= boot_time_s()
         nodes, own, age = context.nodes(), context.local_spec(), self.background.member_age
-        lost = lost_addresses(own.addresses, context.non_heartbeat_networks(), addresses_with_carrier())
+        lost = addresses_if_all_links_down(own.addresses, context.non_heartbeat_networks(), addresses_with_carrier())
         runs = "etcd" in context.processes
         voters = frozenset(spec.node for spec in nodes if spec.votes)
         voters |= {QUORUM_RESOURCE_VOTER_ID} if context.quorum_spec.votes else set()

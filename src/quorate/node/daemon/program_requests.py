@@ -13,7 +13,7 @@ from typing import Final
 
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.programs.group_data import validate_key_name
-from quorate.core.programs.program_locks import MAX_LOCKS_PER_RESOURCE, ProgramLocks
+from quorate.core.programs.program_locks import MAX_LOCKS_PER_RESOURCE, ResourceLockTable
 from quorate.model.base import CorruptData, decode
 from quorate.model.problems import error
 from quorate.model.resources.workload import ResourceSpec
@@ -41,7 +41,7 @@ class ProgramRequestHandler:
     """
 
     def __init__(
-        self, context: NodeContext, types: TypeCatalogue, locks: ProgramLocks, locks_known: Callable[[], bool]
+        self, context: NodeContext, types: TypeCatalogue, locks: ResourceLockTable, locks_known: Callable[[], bool]
     ) -> None:
         self._context = context
         self._types = types

@@ -9,7 +9,7 @@ from typing import Final
 
 from quorate.adapters import systemd
 from quorate.control.execution.resource_types import TypeNotLoaded
-from quorate.files.path_uses import PATH_CHECK_TIMEOUT_S, USES_REJECTED_IF_UNSAFE, unsafe_path_error
+from quorate.files.path_uses import PATH_CHECK_TIMEOUT_S, PATH_USES_REQUIRING_SAFETY, unsafe_path_error
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.registered_type import code_digest
 from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
@@ -118,7 +118,9 @@ class InstalledTypes:
 def _path_violation(manifest: Manifest | None, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
     definitions = manifest.properties if manifest is not None else ()
     refusal = asyncio.run(
-        unsafe_path_error(definitions, values, USES_REJECTED_IF_UNSAFE, DiskExecutor("its disk", PATH_CHECK_TIMEOUT_S))
+        unsafe_path_error(
+            definitions, values, PATH_USES_REQUIRING_SAFETY, DiskExecutor("its disk", PATH_CHECK_TIMEOUT_S)
+        )
     )
     return PropertyRejection(reason=refusal, everywhere=False) if refusal else None
 

@@ -25,7 +25,7 @@ from quorate.node.daemon.decisions.outputs import (
     ReplicaCommand,
     StoreRequest,
 )
-from quorate.node.daemon.forced_quorum import abandon_replaced_store
+from quorate.node.daemon.forced_quorum import stop_if_quorum_was_forced
 from quorate.node.daemon.hosts import HostConnections
 from quorate.node.log import log
 from quorate.node.store_client import execute_request
@@ -142,7 +142,7 @@ class RunLoop:
         if self._tasks is None or self._stepping:
             return
         context = self._context
-        is_replaced = abandon_replaced_store(context) or is_superseded(context.view.authority.epoch, context.heard())
+        is_replaced = stop_if_quorum_was_forced(context) or is_superseded(context.view.authority.epoch, context.heard())
         if is_replaced and not self._restarts:
             log.retry("replication", detail="quorum was forced on another node; a new daemon reads its data")
             self._restarts = True

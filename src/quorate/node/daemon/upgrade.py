@@ -32,14 +32,14 @@ if TYPE_CHECKING:
 DRY_RUN_TIMEOUT_S: Final = 60.0
 """The timeout for the new release to import its code and read this node's files."""
 SENTINEL_RESPONSE_TIMEOUT_S: Final = 5.0
-TAKEOVER_TIMEOUT_S: Final = 60.0
+REEXEC_TIMEOUT_S: Final = 60.0
 
 
 class UpgradeRefused(Exception):
     """The upgrade cannot proceed, so this node stays on its current release. The message says why."""
 
 
-def installed_python(running: Path) -> str:
+def installed_python_path(running: Path) -> str:
     """Return the path of the Python interpreter to upgrade to. `running` is the running release's directory.
 
     Without a package installation, return the current interpreter. Raises UpgradeRefused if non-root users can modify
@@ -115,11 +115,11 @@ class UpgradeTask:
 
     async def _upgrade(self, request: str) -> None:
         try:
-            python = await in_thread(installed_python, Path(sys.prefix))
+            python = await in_thread(installed_python_path, Path(sys.prefix))
             log.info("upgrade", detail=f"this node tries to continue with {python}", operation=request)
             await self._try_programs(python)
             await self._try_state(python)
-            why = (await self._call_sentinel(ReplaceProgram(python, request), TAKEOVER_TIMEOUT_S)).problem
+            why = (await self._call_sentinel(ReplaceProgram(python, request), REEXEC_TIMEOUT_S)).problem
         except UpgradeRefused as refusal:
             why = str(refusal)
         log.warning("upgrade", detail=f"this node keeps its release: {why}", operation=request)

@@ -21,7 +21,7 @@ from quorate.adapters.etcd.messages import Member
 from quorate.adapters.etcd.wal import UnreadableWal, has_wrong_member_id, read_wal_end
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.timings import PROFILES, Timings
-from quorate.core.membership.etcd_versions import etcd_versions, version_change_problems
+from quorate.core.membership.etcd_versions import etcd_upgrade_problems, etcd_versions
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.files.paths import fsync_directory
 from quorate.model import keys
@@ -94,7 +94,7 @@ def _archive_number(directory: Path) -> int:
     return int(found[1]) if found else 0
 
 
-def archived_directories(data_dir: Path) -> list[Path]:
+def archived_etcd_data_dirs(data_dir: Path) -> list[Path]:
     """Return the data directories of this node's previous members, the oldest first."""
     return sorted(data_dir.parent.glob(f"{data_dir.name}.retired-*"), key=_archive_number)
 
@@ -114,7 +114,7 @@ def archive_directory(data_dir: Path, never_voted: Path) -> str:
         shutil.rmtree(data_dir)
         never_voted.unlink()
         return "the directory of the removed etcd member was deleted, because the member never had a vote"
-    previous_directories = archived_directories(data_dir)
+    previous_directories = archived_etcd_data_dirs(data_dir)
     archived = data_dir.with_name(
         f"{data_dir.name}.retired-{_archive_number(previous_directories[-1]) + 1 if previous_directories else 1}"
     )
@@ -275,7 +275,7 @@ class LocalMember:
         if not self._may_vote(members):
             return "this node should have no vote"
         if mine is None:
-            if unsafe := version_change_problems(etcd_versions(self._view), spec.name, self._context.installed_etcd):
+            if unsafe := etcd_upgrade_problems(etcd_versions(self._view), spec.name, self._context.installed_etcd):
                 return unsafe[0].what
             voters = sum(1 for m in members if not m.isLearner)
             if voters >= MAX_VOTERS:

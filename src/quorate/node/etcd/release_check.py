@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.member_config import ETCD_BINARY_ENV_VAR, EtcdBinaryNotFound, find_binary
-from quorate.core.membership.etcd_versions import version_change_problems
+from quorate.core.membership.etcd_versions import etcd_upgrade_problems
 from quorate.files.path_permissions import writable_code_problem
 from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.problems import Problem, error
@@ -22,7 +22,7 @@ from quorate.node.config.settings import Settings
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import etcd_environment
 
-ACCEPTED_RELEASES: Final = "3.4.21 or later of 3.4, 3.5.6 or later of 3.5, or 3.6"
+SUPPORTED_ETCD_VERSIONS_TEXT: Final = "3.4.21 or later of 3.4, 3.5.6 or later of 3.5, or 3.6"
 
 VERSION_TIMEOUT_S: Final = 30.0
 """The timeout of `etcd --version`. It normally takes about 15 ms, but much longer while a machine boots."""
@@ -73,14 +73,14 @@ def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> EtcdCheck
         why = check_version(version, untested=settings.allow_untested_etcd)
     else:
         why = f"this etcd does not report its release, but prints {text.partition(chr(10))[0][:80]!r}"
-    refused = error("etcd_release_refused", where=binary, reason=why, accepted=ACCEPTED_RELEASES)
+    refused = error("etcd_release_refused", where=binary, reason=why, accepted=SUPPORTED_ETCD_VERSIONS_TEXT)
     return EtcdCheckResult(version, (refused,) if why else ())
 
 
 def check_etcd_of_node(file_paths: FilePaths, settings: Settings, name: str) -> EtcdCheckResult:
     """Run `check_etcd`, and also reject an unsafe upgrade or downgrade from the cluster's etcd versions."""
     found = check_etcd(settings)
-    steps = version_change_problems(load_versions(file_paths.etcd_versions), name, found.version)
+    steps = etcd_upgrade_problems(load_versions(file_paths.etcd_versions), name, found.version)
     return EtcdCheckResult(found.version, (*found.problems, *steps))
 
 

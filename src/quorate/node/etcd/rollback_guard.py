@@ -17,7 +17,7 @@ from quorate.adapters.etcd.wal import UnreadableWal, read_wal_end
 from quorate.core.authority.messages import Heard
 from quorate.core.quorum.member_rollback import (
     DataMismatch,
-    DelayStart,
+    DelayMemberStart,
     LogAheadOfCluster,
     LogRollback,
     decide_member_start,
@@ -46,7 +46,7 @@ DATA_COMPARISON_TIMEOUT_S: Final = 10.0
 """How long the member's start waits for a comparison with the store. After that, it starts and is compared later."""
 
 
-class BlockedMember(Value, frozen=True, kw_only=True):
+class MemberBlockReason(Value, frozen=True, kw_only=True):
     """The persisted reason why the local etcd member must not start until an administrator intervenes."""
 
     ahead_of: tuple[int, ...] = ()
@@ -149,7 +149,7 @@ class RollbackGuard:
                 case LogRollback() | LogAheadOfCluster() as found:
                     await self._block_member(found)
                     return False
-                case DelayStart(older=running, refused_by=refused_by):
+                case DelayMemberStart(older=running, refused_by=refused_by):
                     if not logged and refused_by:
                         log.warning(
                             "database member",
@@ -320,9 +320,11 @@ class RollbackGuard:
         try:
             match found:
                 case LogAheadOfCluster(of=nodes):
-                    await in_thread(write_file_atomically, self._blocked_file, encode(BlockedMember(ahead_of=nodes)))
+                    await in_thread(
+                        write_file_atomically, self._blocked_file, encode(MemberBlockReason(ahead_of=nodes))
+                    )
                 case DataMismatch(what=what):
-                    await in_thread(write_file_atomically, self._blocked_file, encode(BlockedMember(differs=what)))
+                    await in_thread(write_file_atomically, self._blocked_file, encode(MemberBlockReason(differs=what)))
                 case LogRollback():
                     pass
             if removals != self._removals:
@@ -339,7 +341,7 @@ def blocked_member_file(data_dir: Path) -> Path:
 def load_blocked_reason(path: Path) -> LogAheadOfCluster | DataMismatch | None:
     """Return the persisted reason why the etcd member must not start, or None if it may start."""
     try:
-        found = decode(path.read_bytes(), BlockedMember, str(path))
+        found = decode(path.read_bytes(), MemberBlockReason, str(path))
     except FileNotFoundError:
         return None
     except (OSError, CorruptData):

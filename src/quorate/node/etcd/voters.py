@@ -23,8 +23,8 @@ from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import (
+    MODELS_WITH_QUORUM_RESOURCE,
     QUORUM_MEMBER_NAME,
-    QUORUM_RESOURCE_MODELS,
     QUORUM_RESOURCE_VOTER_ID,
     QuorumSpec,
 )
@@ -104,7 +104,7 @@ class VoterTask:
 
     def _unfinished(self) -> bool:
         spec = self._context.view.quorum_spec
-        wanted = spec.model in QUORUM_RESOURCE_MODELS
+        wanted = spec.model in MODELS_WITH_QUORUM_RESOURCE
         left_over = spec.model == "node_majority" and bool(spec.kind)
         return bool(self._context.view.authority.pending_voters) or wanted != bool(spec.votes) or left_over
 

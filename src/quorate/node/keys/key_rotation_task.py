@@ -15,12 +15,12 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Final
 
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S, depends_on_store
+from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S, renewal_needs_store
 from quorate.core.housekeeping.key_rotation import (
     ConflictingKeys,
     has_missed_rotation,
     key_generation,
-    keys_to_adopt,
+    newer_keys_from_peers,
     next_rotation_state,
     nodes_with_new_keys,
     rotation_participants,
@@ -49,12 +49,12 @@ CHECK_INTERVAL_S: Final = 0.3
 STORE_UNRESPONSIVE_AFTER_S: Final = 3.0
 MAX_QUERIED_NODES: Final = 5
 KEY_FETCH_INTERVAL_S: Final = 2.0
-CHECKS_PER_FALLBACK_FETCH: Final = 10
+KEY_FETCH_EVERY_N_CHECKS: Final = 10
 """A node that receives heartbeats from most peers requests keys only once in this many checks, to save handshakes.
 
 Its keys are most likely the newest. But a majority of the voters can be a minority of the nodes."""
 DOWN_NODE_POLL_INTERVAL_S: Final = 5.0
-RESPONSE_TTL_S: Final = 6.0
+KEY_RESPONSE_TTL_S: Final = 6.0
 """How long a node's response stays valid. Its keys change during a replacement."""
 STARTUP_FETCH_TIMEOUT_S: Final = 1.5
 
@@ -142,7 +142,7 @@ class KeyRotationTask:
         if store_unresponsive:
             self._silent_checks += 1
             heard = {one.peer.node for one in self._context.heard() if not one.silent}
-            if 2 * len(heard) < len(self._context.nodes()) or self._silent_checks % CHECKS_PER_FALLBACK_FETCH == 0:
+            if 2 * len(heard) < len(self._context.nodes()) or self._silent_checks % KEY_FETCH_EVERY_N_CHECKS == 0:
                 await self._fetch_newer_keys()
             return
         if self._context.leads():
@@ -190,7 +190,7 @@ class KeyRotationTask:
     def _lease_outlasts_restart(self) -> bool:
         """Return True if this node's lease does not depend on etcd, or is long enough to outlast an etcd restart."""
         report = self._context.report
-        if report is None or not depends_on_store(self._view.authority):
+        if report is None or not renewal_needs_store(self._view.authority):
             return True
         return report.lease_until - report.now > SINGLE_NODE_LEASE_S / 2
 
@@ -252,7 +252,7 @@ class KeyRotationTask:
         else:
             queried = [spec for spec in others if spec.node in set(wanted)]
         now = boot_time_s()
-        self._responses = {node: one for node, one in self._responses.items() if one[0] > now - RESPONSE_TTL_S}
+        self._responses = {node: one for node, one in self._responses.items() if one[0] > now - KEY_RESPONSE_TTL_S}
         responses = await asyncio.gather(*(self._query_one(spec) for spec in queried))
         held = [response.held for response in responses if response is not None and response.held is not None]
         evictions = {
@@ -291,7 +291,7 @@ class KeyRotationTask:
             return  # the usual case; validating the responses would import a large library
         usable = await in_thread(_complete, newer)
         try:
-            found = keys_to_adopt(held, usable, len(self._context.nodes()) - 1, store_works=store_works)
+            found = newer_keys_from_peers(held, usable, len(self._context.nodes()) - 1, store_works=store_works)
         except ConflictingKeys:
             log.retry(
                 "shared keys",

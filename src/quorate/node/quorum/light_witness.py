@@ -16,19 +16,19 @@ from quorate.core.quorum.light_witness import (
     ArbitrationDelays,
     ContinueAlone,
     ReplaceWitnessRecord,
-    WitnessInputs,
+    TieBreakInputs,
     WitnessWait,
     light_witness_step,
     may_remove_other_vote,
 )
-from quorate.core.quorum.light_witness_view import desired_record_holder, has_head_start, is_witness_unused
+from quorate.core.quorum.light_witness_view import desired_record_holder, has_tie_break_priority, is_witness_unused
 from quorate.model import keys
 from quorate.model.base import CorruptData, encode
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Problem, Refused, warning
 from quorate.model.quorum.configuration import QuorumStorageStatus
-from quorate.model.quorum.light_witness import HOLDER_CLOSED, HOLDER_EITHER_NODE
+from quorate.model.quorum.light_witness import WITNESS_ALLOWS_EITHER_NODE, WITNESS_ALLOWS_NO_NODE
 from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -46,7 +46,7 @@ VOTE_REMOVAL_TIMEOUT_S: Final = 10.0
 CHECK_INTERVAL_S: Final = 1.0
 FAST_POLL_INTERVAL_S: Final = 0.2
 STARTUP_GRACE_PERIOD_S: Final = 3.0
-IDLE_NODE_CLAIM_DELAY_S: Final = 1.5
+WITNESS_CLAIM_HEAD_START_S: Final = 1.5
 LEADERLESS_TIMEOUT_S: Final = 15.0
 """Seconds without an etcd leader after which this node may continue alone, although it still hears the other node.
 
@@ -207,19 +207,21 @@ class LightWitnessTask:
         ):
             await self._members.remove(pair.other, pair.spec, state_file)
             return False
-        holder = access.record.holder if access.record is not None else HOLDER_CLOSED
+        holder = access.record.holder if access.record is not None else WITNESS_ALLOWS_NO_NODE
         needed = (
-            pair.has_leader and witness_inputs.wanted != HOLDER_CLOSED and holder in {self._context.node, HOLDER_CLOSED}
+            pair.has_leader
+            and witness_inputs.wanted != WITNESS_ALLOWS_NO_NODE
+            and holder in {self._context.node, WITNESS_ALLOWS_NO_NODE}
         )
         await self._members.write_barrier(pair, self._build_status(f"{pair.ids[0]:x}"), needed=needed)
         step = light_witness_step(
             witness_inputs,
-            ArbitrationDelays(self._context.timings.suspicion_s, IDLE_NODE_CLAIM_DELAY_S),
+            ArbitrationDelays(self._context.timings.suspicion_s, WITNESS_CLAIM_HEAD_START_S),
             access.won_record,
         )
         match step:
             case ReplaceWitnessRecord(holder=wanted):
-                back_to_both = wanted == HOLDER_EITHER_NODE and (
+                back_to_both = wanted == WITNESS_ALLOWS_EITHER_NODE and (
                     state_file.state.removing in pair.ids or not self._temporary_member.is_stopped
                 )
                 if not back_to_both:
@@ -252,18 +254,18 @@ class LightWitnessTask:
 
     # ---------------------------------------------------------------- decision inputs
 
-    def _witness_inputs(self, pair: MemberPair, now: float) -> WitnessInputs:
+    def _witness_inputs(self, pair: MemberPair, now: float) -> TieBreakInputs:
         context, access = self._context, self._access
         other = pair.spec.node if pair.spec is not None else 0
         begun = bool(pair.ids[1]) and access.state_file.state.removing == pair.ids[1]
-        return WitnessInputs(
+        return TieBreakInputs(
             node=context.node,
             record=access.record,
             seen=access.state_file.state.seen,
             reached=access.reached,
             leads=pair.has_leader,
             silent_s=self._silent_s(now),
-            head_start=not other or has_head_start(context.view, context.node, other),
+            head_start=not other or has_tie_break_priority(context.view, context.node, other),
             voters=pair.voters,
             applied=bool(other)
             and self._context.receives_heartbeats_from(other)
@@ -294,11 +296,11 @@ class LightWitnessTask:
         if known is None or report is None or report.incarnation != known.record.incarnation:
             return None
         lost = access.record_problem()  # report it immediately, not only when a node needs the record
-        record_opened = access.record is not None and access.record.holder != HOLDER_CLOSED and not lost
+        record_opened = access.record is not None and access.record.holder != WITNESS_ALLOWS_NO_NODE and not lost
         return QuorumStorageStatus(
             incarnation=known.record.incarnation,
             reached=access.reached,
-            seen_holder=access.record.holder if access.record is not None else HOLDER_EITHER_NODE,
+            seen_holder=access.record.holder if access.record is not None else WITNESS_ALLOWS_EITHER_NODE,
             record_opened=record_opened,
             member=member,
             stopped_using_witness=self._has_stopped_using_witness(),

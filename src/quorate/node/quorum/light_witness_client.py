@@ -8,10 +8,10 @@ from __future__ import annotations
 import secrets
 from typing import Final
 
-from quorate.core.quorum.light_witness import RECORD_LOST_MESSAGE, RECORD_ROLLED_BACK_MESSAGE
+from quorate.core.quorum.light_witness import WITNESS_RECORD_LOST_MESSAGE, WITNESS_ROLLBACK_MESSAGE
 from quorate.model.quorum.light_witness import (
-    HOLDER_CLOSED,
-    HOLDER_EITHER_NODE,
+    WITNESS_ALLOWS_EITHER_NODE,
+    WITNESS_ALLOWS_NO_NODE,
     LightWitnessRecord,
     next_witness_record,
 )
@@ -81,7 +81,7 @@ class LightWitnessClient:
         )
         if self.record is not None and not foreign:
             await self.state_file.record_generation(self.record.generation)
-            if self.record.holder == HOLDER_EITHER_NODE:
+            if self.record.holder == WITNESS_ALLOWS_EITHER_NODE:
                 await self.state_file.record_swap(alone=False)
 
     async def swap(self, holder: int, *, alone: bool) -> None:
@@ -113,15 +113,15 @@ class LightWitnessClient:
         if not self.reached or self._state_file is None:
             return ""
         if self.record is None:
-            return RECORD_LOST_MESSAGE if self.state_file.state.seen else ""
-        return RECORD_ROLLED_BACK_MESSAGE if self.record.generation < self.state_file.state.seen else ""
+            return WITNESS_RECORD_LOST_MESSAGE if self.state_file.state.seen else ""
+        return WITNESS_ROLLBACK_MESSAGE if self.record.generation < self.state_file.state.seen else ""
 
     def is_held_by_peer(self) -> bool:
         """Return True if the light witness's record allows only another node to continue alone."""
         return (
             self.reached
             and self.record is not None
-            and self.record.holder not in {HOLDER_EITHER_NODE, HOLDER_CLOSED, self._context.node}
+            and self.record.holder not in {WITNESS_ALLOWS_EITHER_NODE, WITNESS_ALLOWS_NO_NODE, self._context.node}
         )
 
     def why_not_closed(self) -> str:
@@ -133,8 +133,12 @@ class LightWitnessClient:
             return "the light witness does not respond, and its record may still be open"
         if self.record is None:
             return "the record of the light witness is missing" if self.state_file.state.seen else ""
-        return "" if self.record.holder == HOLDER_CLOSED else "the record of the light witness is not closed yet"
+        return (
+            "" if self.record.holder == WITNESS_ALLOWS_NO_NODE else "the record of the light witness is not closed yet"
+        )
 
 
 def _describe_holder(holder: int) -> str:
-    return {HOLDER_EITHER_NODE: "both nodes", HOLDER_CLOSED: "no node (closed)"}.get(holder, f"node {holder}")
+    return {WITNESS_ALLOWS_EITHER_NODE: "both nodes", WITNESS_ALLOWS_NO_NODE: "no node (closed)"}.get(
+        holder, f"node {holder}"
+    )

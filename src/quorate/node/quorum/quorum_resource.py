@@ -16,13 +16,13 @@ from typing import Final
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.member_config import MemberSettings, MemberTls, etcd_launch_command
 from quorate.core.authority.timings import PROFILES
-from quorate.core.quorum.storage_claims import ControlMode, desired_control_mode, has_active_peer
+from quorate.core.quorum.storage_claims import ControlMode, desired_claim_mode, has_active_peer
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import (
+    MODELS_WITH_QUORUM_RESOURCE,
     QUORUM_MEMBER_NAME,
-    QUORUM_RESOURCE_MODELS,
     QuorumSpec,
     QuorumStorageStatus,
 )
@@ -217,8 +217,8 @@ class QuorumResourceTask:
         lease_held = report is not None and report.lease_until > now
         own = context.local_spec()
         alone = spec.model == "disk_only" or not any(node.votes for node in context.nodes())
-        mode = desired_control_mode(
-            here=spec.model in QUORUM_RESOURCE_MODELS or bool(spec.votes or spec.vote_pending),
+        mode = desired_claim_mode(
+            here=spec.model in MODELS_WITH_QUORUM_RESOURCE or bool(spec.votes or spec.vote_pending),
             leaving=self._leaving,
             lease_held=lease_held,
             may_run=(bool(own.votes) or alone) and not (context.prevents_quorum and not lease_held),

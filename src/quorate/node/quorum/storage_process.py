@@ -23,13 +23,13 @@ from quorate.adapters.quorum_storage.factory import open_storage
 from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import (
     ClaimStatus,
+    ClaimStorage,
     QuorumStorageController,
     ReadClaim,
-    ReleaseControl,
+    ReleaseStorage,
     RenewClaim,
     StartMember,
     StopMember,
-    TakeControl,
 )
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.problems import error
@@ -59,10 +59,10 @@ POSITION_SAVE_INTERVAL_S: Final = 5.0
 
 Rolled-back storage is detected even if the saved position is a few seconds old."""
 MEMBER_STOP_TIMEOUT_S: Final = 3.0
-CODES_CLEARED_BY_CLAIM: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
+ERRORS_CLEARED_ONCE_CLAIMED: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
 
 
-class QuorumMember:
+class QuorumEtcdProcess:
     """Starts and stops the etcd member whose data is on the quorum storage.
 
     At most one such process runs at a time. `on_exit` is called when it has exited, for any reason.
@@ -123,7 +123,7 @@ class QuorumStorageProcess:
     def __init__(self, file_paths: FilePaths) -> None:
         self._file_paths = file_paths
         self._server = QuorumStorageServer(file_paths.quorum_socket, self._wake)
-        self._member = QuorumMember(self._wake)
+        self._member = QuorumEtcdProcess(self._wake)
         self._lease: LeaseReader | None = None
         self._order: StorageOrder | None = None
         self._storage: QuorumStorage | None = None
@@ -224,7 +224,7 @@ class QuorumStorageProcess:
         match storage_control.step(now, self._lease_until()):
             case ReadClaim():
                 await self._read_claim(storage_control)
-            case TakeControl(still=still):
+            case ClaimStorage(still=still):
                 await self._claim(storage_control, order, self._claims.get(still) if isinstance(still, tuple) else None)
             case RenewClaim():
                 await self._renew(storage_control, order)
@@ -233,7 +233,7 @@ class QuorumStorageProcess:
             case StopMember(at_once=at_once, reason=reason):
                 _log(f"the etcd member of the quorum resource is stopped: {reason}")
                 await self._stop_member(storage_control, 0.0 if at_once else MEMBER_STOP_TIMEOUT_S)
-            case ReleaseControl(reason=reason):
+            case ReleaseStorage(reason=reason):
                 await self._release_storage(storage_control, order, reason)
             case None:
                 await self._pause(storage_control.deadline(now) - now)
@@ -270,7 +270,7 @@ class QuorumStorageProcess:
             self._record_progress(claim.progress)
         storage_status = self._server.storage_status
         self._update_status(reached=True, holder=claim.node if claim is not None and not seen.yielded else 0)
-        over = storage_status.code in CODES_CLEARED_BY_CLAIM and claim is not None
+        over = storage_status.code in ERRORS_CLEARED_ONCE_CLAIMED and claim is not None
         if over or storage_status.code == "quorum_storage_lost":
             self._update_status(code="", problem="", remedy="")
 

@@ -20,7 +20,7 @@ from quorate.wire.handles import AddressHandle
 NFT_TABLE_NAME: Final = "quorate"
 
 
-class SentinelAddressGuard:
+class VirtualIpLeaseFilter:
     """Controls the nftables filter that blocks this node's virtual IPs once its lease has expired.
 
     It does nothing without root, or if node.toml disables it.

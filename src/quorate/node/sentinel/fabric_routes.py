@@ -14,7 +14,7 @@ from quorate.core.network.routes import RouteSelector
 from quorate.node.hardening import DeduplicatingLogger
 
 
-class FabricRoutes:
+class EtcdPeerRoutes:
     """Manages the fixed IP of this node's etcd member (its fabric address), and the routes to the peers' IPs."""
 
     def __init__(self, own_address: str, own_networks: dict[str, str], *, managed: bool) -> None:

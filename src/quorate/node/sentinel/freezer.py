@@ -37,13 +37,13 @@ FREEZE_LOG_PREFIX: Final = "the lease expired; frozen groups"
 CHECK_INTERVAL_S: Final = 0.01
 """Seconds between checks that everything is frozen or dead."""
 ESCAPED_PROCESS_SCAN_INTERVAL_S: Final = 1.0
-ADDRESS_GUARD_THRESHOLD: Final = 50
+MAX_IPS_REMOVED_UNBLOCKED: Final = 50
 """Up to this many addresses, removing them is faster than having the address guard block them."""
 
 _PROGRAMS: Final = (ProcessHandle, CgroupHandle, UnitHandle)
 
 
-class CannotSuspend(OSError):
+class FreezeFailed(OSError):
     """A resource could be neither frozen nor killed, so all of this node's resources must be terminated."""
 
 
@@ -99,16 +99,16 @@ class Freezer:
         with syscalls.kill_deadline(order.by):
             self._frozen_at = boot_time_s()
             if not cgroups.set_frozen(self._group, frozen=True):
-                raise CannotSuspend(f"{self._group} is gone, or another mount hides it")
+                raise FreezeFailed(f"{self._group} is gone, or another mount hides it")
             if boot_time_s() >= order.freeze_by:
-                raise CannotSuspend("this machine was too slow to freeze the resource hosts")
+                raise FreezeFailed("this machine was too slow to freeze the resource hosts")
             self._freeze_or_kill_programs()
             addresses = [held for held in self._handles.held if isinstance(held, AddressHandle)]
             routes = list_static_routes() if addresses else []
             if routes is None:
                 log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are killed")
                 self._exclude_groups_of(addresses)
-            if len(addresses) <= ADDRESS_GUARD_THRESHOLD or not block_addresses():
+            if len(addresses) <= MAX_IPS_REMOVED_UNBLOCKED or not block_addresses():
                 self._remove_addresses()
         self._remove_addresses()
         left = set(list_static_routes() or ()) if routes else set()
@@ -136,7 +136,7 @@ class Freezer:
         )  # nothing else could run
         directories = [self._group, *map(_directory_of, self._frozen_units)]
         if thawed := next(filter(cgroups.is_thawed, directories), None):
-            raise CannotSuspend(f"somebody has thawed {thawed}")
+            raise FreezeFailed(f"somebody has thawed {thawed}")
         if self._is_settled:
             if now >= self._search_at:
                 self._search_at = now + ESCAPED_PROCESS_SCAN_INTERVAL_S
@@ -183,9 +183,9 @@ class Freezer:
                 return False
 
     def _require_nothing_outside(self, inside: set[int]) -> None:
-        """Raise CannotSuspend if a frozen process has a child in another cgroup, for example after `su`."""
+        """Raise FreezeFailed if a frozen process has a child in another cgroup, for example after `su`."""
         if left := next(filter(self._runs_outside, children_of(inside)), None):
-            raise CannotSuspend(f"process {left} has left the cgroup of its resource")
+            raise FreezeFailed(f"process {left} has left the cgroup of its resource")
 
     def _runs_outside(self, pid: int) -> bool:
         directory = cgroups.cgroup_directory_of(pid)

@@ -17,8 +17,8 @@ from quorate.core.authority.lease import LeaseState
 from quorate.core.authority.messages import Order, Peer, SuspendLimits
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
-from quorate.node.sentinel.loop import LoopState, ReceivedFrame
-from quorate.node.sentinel.processes import ChildState
+from quorate.node.sentinel.loop import HeartbeatLoopState, ReceivedFrame
+from quorate.node.sentinel.processes import SavedChildProcess
 from quorate.wire import heartbeat as frames
 from quorate.wire import sentinel_channel as channel
 
@@ -53,10 +53,10 @@ class ShutdownState:
 class HandOverState:
     """The state that the sentinel (the node's supervisor process) carries across its re-exec in an upgrade."""
 
-    loop: LoopState
+    loop: HeartbeatLoopState
     messages: tuple[ConfigMessage, ...]
     """The daemon's last messages about the peers, their timings, and the groups."""
-    children: tuple[ChildState, ...]
+    children: tuple[SavedChildProcess, ...]
     heartbeat_sockets: tuple[HeartbeatSocket, ...]
     service: int
     """The descriptor of the connection to the daemon, or -1."""
@@ -144,7 +144,7 @@ def read(path: Path, key: bytes) -> HandOverState:
         return HandOverState(
             loop=_loop(raw, key),
             messages=tuple(_messages(raw["messages"])),
-            children=tuple(ChildState(**{**one, "argv": tuple(one["argv"])}) for one in raw["children"]),
+            children=tuple(SavedChildProcess(**{**one, "argv": tuple(one["argv"])}) for one in raw["children"]),
             heartbeat_sockets=tuple(HeartbeatSocket(**one) for one in raw["heartbeat_sockets"]),
             service=int(raw["service"]),
             hosts=tuple(map(int, raw["hosts"])),
@@ -160,11 +160,11 @@ def read(path: Path, key: bytes) -> HandOverState:
         ) from problem
 
 
-def _loop(raw: Mapping[str, Any], key: bytes) -> LoopState:
+def _loop(raw: Mapping[str, Any], key: bytes) -> HeartbeatLoopState:
     order = channel.decode(raw["order"].encode())
     if not isinstance(order, Order):
         raise InvalidHandOverState("the order of the daemon is missing")
-    return LoopState(
+    return HeartbeatLoopState(
         lease=LeaseState(
             order=order,
             lease_until=float(raw["lease_until"]),

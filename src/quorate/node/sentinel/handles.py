@@ -21,13 +21,13 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.file_systems import clear_shutdown_markers, force_release, force_release_network
+from quorate.adapters.file_systems import clear_shutdown_markers, force_release, force_release_network_fs
 from quorate.adapters.kernel.interfaces import delete_address
 from quorate.adapters.process import syscalls as kernel
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.adapters.replicated_disks import take_down_in_child
+from quorate.adapters.replicated_disks import fork_drbd_takedown
 from quorate.files.cgroups import destroy_cgroup
-from quorate.files.unit_permissions import forbid_start, kill_and_forbid, stop_list_path
+from quorate.files.unit_permissions import forbid_start, kill_unit_and_forbid_start, stop_list_path
 from quorate.node.hardening import log
 from quorate.node.sentinel.agent_stop import AgentStopper
 from quorate.runtime.command_lines import python_module_argv
@@ -43,8 +43,8 @@ from quorate.wire.handles import (
     ProcessHandle,
     ReplicatedDiskHandle,
     UnitHandle,
-    holding_from_json,
-    holding_to_json,
+    handle_from_json,
+    handle_to_json,
 )
 
 
@@ -74,7 +74,7 @@ class HandleRegistry:
             self.incarnation = str(raw["incarnation"])
             self.same_boot = raw["boot_id"] == self._boot_id
             if self.same_boot:
-                items = [(holding_from_json(item["holding"]), item) for item in raw["held"]]
+                items = [(handle_from_json(item["holding"]), item) for item in raw["held"]]
                 self.held = {own: str(item["host"]) for own, item in items}
                 self.resources = {own: str(item["resource_id"]) for own, item in items}
         except FileNotFoundError:
@@ -181,7 +181,7 @@ def _still_runs(handle: Handle) -> bool:
 @functools.lru_cache(maxsize=2048)
 def _entry(handle: Handle, host: str, resource: str) -> str:
     """Serialize one registry entry. Cached, because the whole file is rewritten whenever a program starts."""
-    return json.dumps({"holding": holding_to_json(handle), "host": host, "resource_id": resource})
+    return json.dumps({"holding": handle_to_json(handle), "host": host, "resource_id": resource})
 
 
 def sort_for_termination(held: Iterable[Handle]) -> list[Handle]:
@@ -220,9 +220,9 @@ def terminate_handle(handle: Handle) -> int:
         case FileSystemHandle():
             return force_release(handle.device, handle.number)
         case NetworkFileSystemHandle():
-            return force_release_network(handle.source)
+            return force_release_network_fs(handle.source)
         case ReplicatedDiskHandle():
-            return take_down_in_child(handle.minor)
+            return fork_drbd_takedown(handle.minor)
         case OtherHandle():
             # Without the resource type, only a reboot undoes it. This pidfd never becomes readable.
             return os.pidfd_open(os.getpid())
@@ -233,7 +233,7 @@ def _terminate_unit(handle: UnitHandle) -> int:
     try:
         stop_list = stop_list_path(handle.unit).open("rb")
     except FileNotFoundError:
-        return kill_and_forbid(handle.unit, handle.control_group)
+        return kill_unit_and_forbid_start(handle.unit, handle.control_group)
     forbid_start(handle.unit)
     with stop_list:
         try:

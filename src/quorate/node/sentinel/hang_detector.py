@@ -14,7 +14,7 @@ from typing import Final
 DAEMON_START_TIMEOUT_S: Final = 20.0
 MAX_CPU_WAIT_S: Final = 5.0
 """The maximum run-queue wait that extends the hang timeout. Beyond it, the daemon itself may be hogging the CPUs."""
-CPU_WAIT_CHECK_FRACTION: Final = 0.4
+CPU_CHECK_AT_TIMEOUT_FRACTION: Final = 0.4
 
 
 class HangDetector:
@@ -49,7 +49,7 @@ class HangDetector:
 
     def needs_cpu_wait(self, now: float) -> bool:
         """Return True if the daemon's progress report is overdue, so its run-queue wait must be measured."""
-        return self._timeout_s is not None and now - self._since >= CPU_WAIT_CHECK_FRACTION * self.hang_limit_s
+        return self._timeout_s is not None and now - self._since >= CPU_CHECK_AT_TIMEOUT_FRACTION * self.hang_limit_s
 
     def record_cpu_wait(self, total_s: float, now: float) -> None:
         """Record the total time that the daemon has spent waiting for a CPU since its start, in seconds."""
@@ -65,7 +65,7 @@ class HangDetector:
         if self._timeout_s is None:
             return None
         if self._wait_before_s is None:
-            return self._since + CPU_WAIT_CHECK_FRACTION * self.hang_limit_s
+            return self._since + CPU_CHECK_AT_TIMEOUT_FRACTION * self.hang_limit_s
         return self._since + self._timeout_s + self._waited_s
 
     def detect_hang(self, now: float) -> float | None:

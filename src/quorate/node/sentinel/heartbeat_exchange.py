@@ -9,7 +9,7 @@ from __future__ import annotations
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Acknowledgement, Heartbeat
 from quorate.core.network.paths import HEARTBEATS_PER_MTU_PROBE, PeerPaths
-from quorate.core.network.sessions import Envelope, HeartbeatVerdict, PeerSessions, SenderIdentity
+from quorate.core.network.sessions import HeartbeatVerdict, PeerSessions, SenderIdentity, SessionHeader
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.wire.heartbeat import Frame
 
@@ -83,7 +83,7 @@ class HeartbeatExchange:
         node: int,
         network: str,
         message: Heartbeat | Acknowledgement,
-        envelope: Envelope,
+        envelope: SessionHeader,
         *,
         large: bool = False,
         acknowledges: bool = False,

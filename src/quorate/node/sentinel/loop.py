@@ -18,7 +18,7 @@ from quorate.core.authority.timings import Timings
 from quorate.core.network.heartbeat_pauses import HeartbeatPauseTracker
 from quorate.core.network.heartbeat_schedule import HeartbeatSchedule
 from quorate.core.network.liveness import PeerMonitor
-from quorate.core.network.sessions import DUPLICATE_NODE_EXPIRY_S, PeerSessions
+from quorate.core.network.sessions import DUPLICATE_REPORT_TTL_S, PeerSessions
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 from quorate.wire.heartbeat import Frame
@@ -61,7 +61,7 @@ class ReceivedFrame(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class LoopState:
+class HeartbeatLoopState:
     """The heartbeat and lease state that the node's supervisor process keeps across a re-exec (decision 0194).
 
     It includes each peer's last datagrams, which the new program replays to learn which peers are alive.
@@ -146,13 +146,13 @@ class SentinelLoop:
 
     # ---------------------------------------------------------------- re-exec
 
-    def state(self) -> LoopState | None:
+    def state(self) -> HeartbeatLoopState | None:
         """Return the state to hand over in a re-exec, or None while resources are frozen or being terminated."""
         lease = self.lease.state()
         if lease is None:
             return None
         sessions = self.exchange.sessions
-        return LoopState(
+        return HeartbeatLoopState(
             lease=lease,
             session=sessions.own,
             datagrams_sent=sessions.sent,
@@ -164,7 +164,7 @@ class SentinelLoop:
             watchdog_s=self.watchdog_s,
         )
 
-    def resume(self, state: LoopState, now: float) -> None:
+    def resume(self, state: HeartbeatLoopState, now: float) -> None:
         """Restore the heartbeat and lease state that was saved before a re-exec. Call `set_peers` first.
 
         Heartbeats missed during the re-exec do not count toward a peer's timeout.
@@ -517,7 +517,7 @@ def _summarize_peers(
             log_in_use=beat.log_in_use,
             log_led=beat.log_led,
             seen_log=exchange.own_log_seen.get(beat.sender.node),
-            refuses=now - exchange.refused_at.get(beat.sender.node, -DUPLICATE_NODE_EXPIRY_S) < DUPLICATE_NODE_EXPIRY_S,
+            refuses=now - exchange.refused_at.get(beat.sender.node, -DUPLICATE_REPORT_TTL_S) < DUPLICATE_REPORT_TTL_S,
             suspended=beat.suspended,
             at=at,
         )

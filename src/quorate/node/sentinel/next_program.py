@@ -36,7 +36,7 @@ READY_MESSAGE: Final = b"ready"
 DONE_MESSAGE: Final = b"done"
 
 
-class Reexecutor:
+class SentinelReexec:
     """Re-executes the sentinel (the node's supervisor process) with a new release when the daemon requests it.
 
     `options` are the settings of node.toml. `state` returns the sentinel's state, or None if it cannot be saved now.

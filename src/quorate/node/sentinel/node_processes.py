@@ -31,7 +31,7 @@ from quorate.node.sentinel.processes import (
     HOST_PROCESS_PREFIX,
     ChildProcess,
     ChildProcessTable,
-    ChildState,
+    SavedChildProcess,
 )
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.command_lines import python_module_argv
@@ -40,7 +40,7 @@ from quorate.wire import sentinel_channel as channel
 from quorate.wire.host_names import PREVIOUS_RELEASE_HOST_PREFIX
 
 DAEMON_ARGV: Final = python_module_argv("quorate.node.daemon.main")
-PREVIOUS_DAEMON_NAME: Final = "former-service"
+OLD_DAEMON_PROCESS_NAME: Final = "former-service"
 CONSOLE_PROCESS_NAME: Final = "console"
 HANG_LOG_PREFIX: Final = "the daemon has not responded"
 """The prefix of the log line about a hung daemon. The lab counts these lines."""
@@ -162,7 +162,7 @@ class ProcessSupervisor:
             if child.pidfd >= 0:
                 self._selector.unregister(child.pidfd)
 
-    def take_over(self, previous: Iterable[ChildState], upgrade: str, now: float) -> None:
+    def take_over(self, previous: Iterable[SavedChildProcess], upgrade: str, now: float) -> None:
         """Adopt the child processes from before the sentinel's re-exec. `upgrade` is the ID of the upgrade."""
         self.children.take_over(previous, now)
         self.children.stop(CONSOLE_PROCESS_NAME)  # the next browser starts the one of this release
@@ -174,12 +174,12 @@ class ProcessSupervisor:
         Until then the new daemon has normal priority, so that its start does not delay the resources' programs.
         """
         if DAEMON_PROCESS_NAME in self.children.running():
-            self.children.rename(DAEMON_PROCESS_NAME, PREVIOUS_DAEMON_NAME, DAEMON_ARGV).replaced = True
+            self.children.rename(DAEMON_PROCESS_NAME, OLD_DAEMON_PROCESS_NAME, DAEMON_ARGV).replaced = True
             self.children.keep_running(DAEMON_PROCESS_NAME, DAEMON_ARGV, now)
 
     def on_daemon_connected(self, now: float) -> None:
         """Kill any previous daemon and complete a pending upgrade, now that the new daemon has connected."""
-        self.children.kill(PREVIOUS_DAEMON_NAME)  # two daemons must never act for one node
+        self.children.kill(OLD_DAEMON_PROCESS_NAME)  # two daemons must never act for one node
         if self._upgrade:
             self._request, self._upgrade = self._upgrade, ""
             self.children.make_essential(DAEMON_PROCESS_NAME)

@@ -33,7 +33,7 @@ _SYSTEM: Final = (
 """The system paths that an etcd process sees: programs, libraries, the time zone and kernel data."""
 _LINKS: Final = ("*", "*/member/*")
 """Where in etcd's data directory an administrator may have put a symlink to another disk."""
-CONSOLE_MEMORY_BYTES: Final = 512 << 20
+CONSOLE_MEMORY_LIMIT_BYTES: Final = 512 << 20
 """The web console's RLIMIT_DATA. It normally needs a tenth of this."""
 CONSOLE_OOM_SCORE: Final = 1000
 """The highest `oom_score_adj`: the OOM killer picks the console before any program of a resource."""
@@ -71,7 +71,9 @@ class PrivilegeDropper:
     def _confine_console(self) -> None:
         """Limit the web console's memory and drop root. Raises OSError, so that the console never runs unconfined."""
         user_id, group_id = console_ids()
-        limit = min(one for one in (CONSOLE_MEMORY_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0)
+        limit = min(
+            one for one in (CONSOLE_MEMORY_LIMIT_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0
+        )
         resource.setrlimit(resource.RLIMIT_DATA, (limit, limit))
         Path("/proc/self/oom_score_adj").write_text(str(CONSOLE_OOM_SCORE))
         syscalls.set_no_new_privs()

@@ -22,7 +22,7 @@ from quorate.files.log_rotation import MAX_LOG_BYTES, rotated_log_path
 from quorate.node.hardening import log
 from quorate.node.sentinel.node_cgroups import NodeCgroups, join_cgroup
 from quorate.runtime.process_setup import (
-    TOOLS_CGROUP_VARIABLE,
+    TOOLS_CGROUP_ENV_VAR,
     daemon_environment,
     etcd_environment,
     quorate_environment,
@@ -81,7 +81,7 @@ class ChildProcess:
 
 
 @dataclass(frozen=True, slots=True)
-class ChildState:
+class SavedChildProcess:
     """A child process of the sentinel, serialized so that it can be adopted after the sentinel's re-exec."""
 
     name: str
@@ -130,17 +130,17 @@ class ChildProcessTable:
         self.table[name] = ChildProcess(name, argv, essential, start_at=now)
         self.start_due(now)
 
-    def state(self) -> tuple[ChildState, ...]:
+    def state(self) -> tuple[SavedChildProcess, ...]:
         """Return the running and scheduled child processes, to be adopted after the sentinel's re-exec."""
         return tuple(
-            ChildState(
+            SavedChildProcess(
                 child.name, child.pid, child.started_at, child.essential, child.stopping, child.replaced, child.argv
             )
             for child in self.table.values()
             if child.pid or not (child.stopping or child.replaced)
         )
 
-    def take_over(self, previous: Iterable[ChildState], now: float) -> None:
+    def take_over(self, previous: Iterable[SavedChildProcess], now: float) -> None:
         """Adopt the children from before a re-exec, and schedule the start of those that are missing.
 
         A child that has exited meanwhile is still a zombie, so it can be adopted too. Raises OSError if a process
@@ -266,7 +266,7 @@ class ChildProcessTable:
     def _environment(self, name: str) -> dict[str, str]:
         if name == DAEMON_PROCESS_NAME:
             return daemon_environment(self.proxy) | (
-                {TOOLS_CGROUP_VARIABLE: str(self.groups.tools)} if self.groups else {}
+                {TOOLS_CGROUP_ENV_VAR: str(self.groups.tools)} if self.groups else {}
             )
         if name.startswith(HOST_PROCESS_PREFIX):
             return quorate_environment() | self.proxy.quorate_variables()

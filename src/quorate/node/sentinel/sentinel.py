@@ -35,18 +35,18 @@ from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION, KILL_DEADLI
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.hardening import acquire_process_lock, harden, log
-from quorate.node.sentinel.address_guard import SentinelAddressGuard
+from quorate.node.sentinel.address_guard import VirtualIpLeaseFilter
 from quorate.node.sentinel.agent_stop import AgentStopper
 from quorate.node.sentinel.daemon_connection import DaemonConnection
 from quorate.node.sentinel.drills import DrillRunner, peer_addresses
-from quorate.node.sentinel.fabric_routes import FabricRoutes
+from quorate.node.sentinel.fabric_routes import EtcdPeerRoutes
 from quorate.node.sentinel.freezer import Freezer
 from quorate.node.sentinel.hand_over import ConfigMessage, HandOverState, ShutdownState
 from quorate.node.sentinel.handles import HandleRegistry, boot_id
 from quorate.node.sentinel.handles_server import HandlesServer
 from quorate.node.sentinel.heartbeat_sockets import AddressAnnouncer, HeartbeatSockets
 from quorate.node.sentinel.loop import Output, SendDatagram, SentinelLoop
-from quorate.node.sentinel.next_program import DRY_RUN_OPTION, RESUME_OPTION, Reexecutor, dry_run_resume, take_over
+from quorate.node.sentinel.next_program import DRY_RUN_OPTION, RESUME_OPTION, SentinelReexec, dry_run_resume, take_over
 from quorate.node.sentinel.node_processes import ProcessSupervisor
 from quorate.node.sentinel.path_reports import PathReporter
 from quorate.node.sentinel.processes import STOP_SIGNALS
@@ -122,7 +122,7 @@ class Sentinel:
             self._lease_page.write(0, 0.0)
         else:
             session, ended = previous.loop.session, previous.loop.lease.ended
-        self._address_guard = SentinelAddressGuard(
+        self._address_guard = VirtualIpLeaseFilter(
             self._handles_server.handles, enabled=bool(options.get("address_guard", True))
         )
         self._drills = DrillRunner(self._handles_server.handles)
@@ -144,7 +144,7 @@ class Sentinel:
         self._address_announcer = AddressAnnouncer(self.loop.exchange)
         self._fabric_addresses = known.fabric_addresses
         self._set_addresses(known.addresses)
-        self._fabric = FabricRoutes(
+        self._fabric = EtcdPeerRoutes(
             self._fabric_addresses.get(self.node, ""),
             self._network.addresses.get(self.node, {}),
             managed=bool(options.get("manage_fabric", True)) and os.geteuid() == 0,
@@ -175,7 +175,7 @@ class Sentinel:
             )
             self._freezer.kill_all()  # a previous sentinel may have left it frozen
         agents.children.groups = self._processes.children.groups
-        self._reexecutor = Reexecutor(
+        self._reexecutor = SentinelReexec(
             file_paths,
             options,
             self._selector,

@@ -43,7 +43,7 @@ from quorate.node.setup.progress import ProgressCallback, ProgressReporter
 
 FIRST_USER_NAME: Final = "administrator"
 
-DEFAULT_FABRIC_IP_RANGE: Final = ipaddress.IPv4Network("100.64.0.0/10")
+DEFAULT_ETCD_IP_RANGE: Final = ipaddress.IPv4Network("100.64.0.0/10")
 """The default range for the IP addresses of the nodes' etcd members: RFC 6598 space, which LANs do not use."""
 SETUP_CHANGE_AUTHOR: Final = "cluster create"
 
@@ -191,7 +191,7 @@ def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int
         api_port=ports["api_port"], heartbeat_port=ports["heartbeat_port"],
         client_port=ports["client_port"], peer_port=ports["peer_port"],
     )  # fmt: skip
-    core_group = core_group_records(cluster, node, options.address) if options.address else {}
+    core_group = cluster_ip_group_records(cluster, node, options.address) if options.address else {}
     return SavedCluster(cluster_id=cluster_id, cluster=cluster, nodes=(node,), core_group=core_group)
 
 
@@ -250,7 +250,7 @@ def _fabric_prefix(
             return "", [error("fabric_prefix_form", where="fabric_prefix", given=given, problem=problem)]
     else:
         digest = hashlib.sha256(cluster_id.encode()).digest()
-        base = int(DEFAULT_FABRIC_IP_RANGE.network_address) + (int.from_bytes(digest[:2], "big") % 2**14 << 8)
+        base = int(DEFAULT_ETCD_IP_RANGE.network_address) + (int.from_bytes(digest[:2], "big") % 2**14 << 8)
         chosen = ipaddress.ip_network((base, 24))
     problems = [
         error(
@@ -268,7 +268,7 @@ def _fabric_prefix(
     return str(chosen), problems
 
 
-def core_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> dict[str, bytes]:
+def cluster_ip_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> dict[str, bytes]:
     """Build the store records, by key, of the built-in group that holds the cluster's virtual IP `address`.
 
     etcd is not running yet, so they are saved in replica.json until the daemon first forms the cluster. Raises Refused.

@@ -57,7 +57,7 @@ from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
 from quorate.runtime.child_programs import start_child_program, stop_child_program
-from quorate.runtime.process_setup import etcd_environment, export_proxy
+from quorate.runtime.process_setup import etcd_environment, set_proxy_environment
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import in_thread
 
@@ -82,7 +82,7 @@ async def force_quorum(
     removed from etcd, and each removal is final.
     """
     settings = load(file_paths.settings)
-    export_proxy(Proxy(settings.proxy, settings.no_proxy))
+    set_proxy_environment(Proxy(settings.proxy, settings.no_proxy))
     if problems := check_etcd_of_node(file_paths, settings, plan.local_node.name).problems:
         raise Refused(problems)
     directory = file_paths.run / "forcing"

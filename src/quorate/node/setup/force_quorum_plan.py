@@ -18,7 +18,7 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
 from quorate.node.config.identity import Identity, SavedCluster, load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
-from quorate.node.etcd.member import archived_directories, learner_marker_path, member_name
+from quorate.node.etcd.member import archived_etcd_data_dirs, learner_marker_path, member_name
 from quorate.node.etcd.rollback_guard import blocked_member_file
 from quorate.node.hardening import acquire_process_lock
 
@@ -57,7 +57,7 @@ class ForceQuorumPlan(LocalValue):
         )
 
 
-def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> ForceQuorumPlan:
+def build_force_quorum_plan(file_paths: FilePaths, without: tuple[str, ...]) -> ForceQuorumPlan:
     """Return the plan for a forced quorum. Raises Refused with all reasons why quorum cannot be forced.
 
     Nothing is changed, but the node's lock file is taken, so the node cannot start until this process exits.
@@ -105,7 +105,7 @@ def _find_seed_directory(data: Path, own: NodeSpec) -> Path | None:
     """Return the data directory from which to build a new etcd member, or None if the existing one can be used."""
     if own.votes or not own.weight:
         return data if has_mismatched_wal(data) else None
-    directories = [*archived_directories(data), *(() if learner_marker_path(data).exists() else (data,))]
+    directories = [*archived_etcd_data_dirs(data), *(() if learner_marker_path(data).exists() else (data,))]
     voted = next((directory for directory in reversed(directories) if data_file_path(directory).exists()), None)
     with contextlib.suppress(UnreadableDataFile):
         if voted is not None and read_applied_index(data) > read_applied_index(voted):

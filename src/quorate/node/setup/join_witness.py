@@ -26,7 +26,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.release_check import check_etcd
 from quorate.node.setup.join import load_or_create_key, parse_join_token
-from quorate.node.witness.files import WitnessDirectory, witness_records, witness_root
+from quorate.node.witness.files import WitnessDirectory, read_witness_settings, witness_root
 from quorate.wire.join_token import JoinToken
 
 FIRST_WITNESS_PEER_PORT: Final = 7422
@@ -133,12 +133,14 @@ def _address_problems(address: str) -> list[Problem]:
 
 
 def _free_port(file_paths: FilePaths) -> int:
-    taken = {record.peer_port for record in witness_records(file_paths).values()}
+    taken = {record.peer_port for record in read_witness_settings(file_paths).values()}
     return next(port for port in range(FIRST_WITNESS_PEER_PORT, 65535, 2) if port not in taken)
 
 
 def _port_problems(file_paths: FilePaths, port: int) -> list[Problem]:
-    taken = {p: r.cluster_name for r in witness_records(file_paths).values() for p in (r.peer_port, r.peer_port + 1)}
+    taken = {
+        p: r.cluster_name for r in read_witness_settings(file_paths).values() for p in (r.peer_port, r.peer_port + 1)
+    }
     clash = taken.get(port) or taken.get(port + 1)
     if clash:
         return [error("witness_port_taken", where="port", port=port, next_port=port + 1, cluster=clash)]

@@ -11,8 +11,8 @@ from collections.abc import Collection
 from functools import partial
 from typing import Final
 
-from quorate.control.local_time import load_time_zone, month_and_end_at
-from quorate.core.incidents.availability import COORDINATOR_ALIVE_INTERVAL_S, availability_updates, record_quorum_loss
+from quorate.control.local_time import load_time_zone, month_and_end_time
+from quorate.core.incidents.availability import LIVENESS_RECORD_INTERVAL_S, availability_updates, record_quorum_loss
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
@@ -62,11 +62,11 @@ class AvailabilityTask:
         if self._cached_epoch != coordinator.record.epoch:
             await self._read(wall_s)
             self._cached_epoch = coordinator.record.epoch
-        month_of = partial(month_and_end_at, load_time_zone(self._view.cluster_spec.time_zone))
+        month_of = partial(month_and_end_time, load_time_zone(self._view.cluster_spec.time_zone))
         made = availability_updates(self._view, self.recorder, self._cached, wall_s, month_of)
         writes = list[Write]()
         stopping = all(self._view.node_intent(node).stopping for node in self._view.authority.up())
-        if made or stopping != self._last.stopping or not 0 <= wall_s - self._last.at_s < COORDINATOR_ALIVE_INTERVAL_S:
+        if made or stopping != self._last.stopping or not 0 <= wall_s - self._last.at_s < LIVENESS_RECORD_INTERVAL_S:
             self._last = CoordinatorActivity(at_s=wall_s, stopping=stopping)
             writes.append(Put(keys.COORDINATOR_ACTIVITY, encode(self._last)))
         for group, record in made.items():

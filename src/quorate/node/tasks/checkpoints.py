@@ -294,7 +294,7 @@ class CheckpointCipher:
         from quorate.adapters import encryption
 
         try:
-            key = encryption.read_keyring_file(self._key_file).checkpoint_keys()[0]
+            key = encryption.keyring_from_file(self._key_file).checkpoint_keys()[0]
         except DecryptionError as problem:
             raise OSError(str(problem)) from problem
         return encryption.keyed_digest(key, packed), encryption.seal(key, packed, f"{resource}/{checkpoint.id}")
@@ -310,7 +310,7 @@ class CheckpointCipher:
 
         why = ""
         try:
-            for key in encryption.read_keyring_file(self._key_file).checkpoint_keys():
+            for key in encryption.keyring_from_file(self._key_file).checkpoint_keys():
                 with contextlib.suppress(DecryptionError):
                     return encryption.decrypt(key, packed, f"{resource}/{checkpoint.id}")
         except DecryptionError as problem:

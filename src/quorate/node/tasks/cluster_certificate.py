@@ -24,7 +24,7 @@ from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 60.0
-CERTIFICATE_AUTHOR: Final = "cluster"
+AUTO_RENEWAL_AUTHOR_NAME: Final = "cluster"
 
 
 class ClusterCertificateTask:
@@ -80,7 +80,9 @@ class ClusterCertificateTask:
         from quorate.node.keys.certificate_signer import issue_cluster_certificate
 
         certificate, key = await in_thread(issue_cluster_certificate, directory, subject_alt_names(view))
-        made = build_certificate_record(view, certificate, key, self._secret_keys, CERTIFICATE_AUTHOR, from_site=False)
+        made = build_certificate_record(
+            view, certificate, key, self._secret_keys, AUTO_RENEWAL_AUTHOR_NAME, from_site=False
+        )
         guards = (
             KeyUnchanged(keys.COORDINATOR, coordinator_revision),
             unchanged_guard(keys.CLUSTER_CERTIFICATE, view.cluster_certificate),

@@ -28,7 +28,7 @@ from quorate.runtime.clock import boot_time_s
 CHECK_INTERVAL_S: Final = 60.0
 HISTORY_RETENTION_S: Final = 600.0
 DEFRAG_THRESHOLD_BYTES: Final = 64 * 1024**2
-DEFRAG_ROTATION_SLOTS: Final = 64
+DEFRAG_EVERY_N_CHECKS: Final = 64
 NOSPACE_CLEAR_QUOTA_FRACTION: Final = 0.9
 
 
@@ -112,7 +112,7 @@ class CompactionTask:
     async def _defragment(self) -> None:
         endpoint = self._context.local_member_url()
         if not endpoint or not (
-            self._full or self._checks % DEFRAG_ROTATION_SLOTS == self._context.node % DEFRAG_ROTATION_SLOTS
+            self._full or self._checks % DEFRAG_EVERY_N_CHECKS == self._context.node % DEFRAG_EVERY_N_CHECKS
         ):
             return
         status = await self._etcd_client.status(endpoint)

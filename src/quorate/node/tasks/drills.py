@@ -15,12 +15,12 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.drills import (
     DrillOutcome,
     active_drill,
-    drain_intent,
     drill_outcome,
     drill_violations,
     next_scheduled_drill_node,
-    resume_intent,
+    with_drill_drain,
     with_drill_outcome,
+    without_drill_drain,
 )
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
@@ -39,7 +39,7 @@ from quorate.wire.sentinel_channel import CarryOutDrill
 CHECK_INTERVAL_S: Final = 0.5
 SCHEDULE_CHECK_INTERVAL_S: Final = 60.0
 MAX_DRILL_RECORDS: Final = 100
-ISOLATION_MARGIN_S: Final = 5.0
+EXTRA_ISOLATION_TIME_S: Final = 5.0
 
 
 class DrillTask:
@@ -84,7 +84,7 @@ class DrillTask:
         known = self._view.drills[drill.id]
         noted = Put(keys.DRILL + drill.id, encode(replace(drill, carried_out=True)))
         if (await self._context.store.commit([unchanged_guard(noted.key, known)], [noted])).succeeded:
-            duration_s = 2 * self._context.timings.takeover_bound_s + ISOLATION_MARGIN_S
+            duration_s = 2 * self._context.timings.takeover_bound_s + EXTRA_ISOLATION_TIME_S
             self._context.send_to_sentinel(CarryOutDrill(drill.kind, drill.resource, round(1000 * duration_s)))
 
     async def _violations(self, drill: Drill, wall_s: float) -> str:
@@ -103,13 +103,13 @@ class DrillTask:
         if member is None:
             return  # the node was evicted meanwhile, so the next step refuses the drill
         begun = replace(drill, state="running", began_s=wall_s, incarnation=member.record.incarnation)
-        intent = drain_intent(self._view.node_intent(drill.node), drill, wall_s) if drill.kind == "drain" else None
+        intent = with_drill_drain(self._view.node_intent(drill.node), drill, wall_s) if drill.kind == "drain" else None
         if await self._write(known, begun, intent):
             log.info("drill", detail=f"drill {drill.id} begins: {drill.kind}")
 
     async def _end(self, drill: Drill, ending: DrillOutcome, wall_s: float) -> None:
         ended = with_drill_outcome(self._view, drill, ending, self._recorder.ended, wall_s)
-        intent = resume_intent(self._view.node_intent(drill.node), drill)
+        intent = without_drill_drain(self._view.node_intent(drill.node), drill)
         if await self._write(self._view.drills[drill.id], ended, intent):
             log.info("drill", detail=f"drill {drill.id} has ended: {ending.state} {ending.why}".strip())
 

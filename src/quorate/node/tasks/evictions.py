@@ -9,7 +9,7 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
-from quorate.core.membership.eviction_steps import EvictionCommit, EvictionWait, next_eviction_step
+from quorate.core.membership.eviction_steps import EvictionTransaction, EvictionWait, next_eviction_step
 from quorate.model import keys
 from quorate.model.messages.message import with_node_prefix
 from quorate.node.context import NodeContext
@@ -17,7 +17,7 @@ from quorate.node.log import log
 from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 0.3
-ORPHAN_MEMBER_CHECK_COUNT: Final = 40
+SWEEPS_AFTER_EVICTION: Final = 40
 
 
 class EvictionTask:
@@ -69,10 +69,10 @@ class EvictionTask:
             case EvictionWait(why=why):
                 if why:
                     log.retry("eviction", detail=why)
-            case EvictionCommit(guards=guards, writes=writes, removes=removes):
+            case EvictionTransaction(guards=guards, writes=writes, removes=removes):
                 committed = await self._store.commit(guards, writes)
                 if removes and committed.succeeded:
-                    self._sweeps = ORPHAN_MEMBER_CHECK_COUNT
+                    self._sweeps = SWEEPS_AFTER_EVICTION
                     log.info("eviction", detail=f"{with_node_prefix(known.record.name)} was evicted")
 
     async def _remove_orphan_members(self, members: tuple[Member, ...]) -> None:

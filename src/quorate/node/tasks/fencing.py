@@ -25,8 +25,8 @@ from quorate.core.fencing.targets import (
     fence_targets,
     fencing_delay_s,
     fencing_transaction,
-    is_still_target,
     matches_fence_target,
+    still_needs_fencing,
 )
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -75,7 +75,7 @@ class FencingTask:
         self._started.clear()  # after an error of this task, all fencing begins again
         async with asyncio.TaskGroup() as tasks:
             while True:
-                self._started = {target for target in self._started if is_still_target(self._view, target)}
+                self._started = {target for target in self._started if still_needs_fencing(self._view, target)}
                 for target in self._due():
                     self._started.add(target)
                     fencing = self._context.supervisor.run("fencing", partial(self.fence, target))
@@ -123,7 +123,7 @@ class FencingTask:
                 await self._record_fenced(target, by)
                 log.info("fencing", detail=f"node {node_name(self._view, target.node)} was fenced by {by}")
                 return True
-            if not is_still_target(self._view, target):
+            if not still_needs_fencing(self._view, target):
                 return False
         name = node_name(self._view, target.node)
         rest = (

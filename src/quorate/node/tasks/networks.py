@@ -19,7 +19,7 @@ from quorate.adapters.kernel.interfaces import (
     has_strict_rp_filter,
     list_links_and_addresses,
 )
-from quorate.core.network.discovery import DiscoveryResult, discover_networks, is_other_machine, reportable_adapters
+from quorate.core.network.discovery import DiscoveryResult, discover_networks, is_machine_replaced, reportable_adapters
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.topology import AdapterStatus, NodeAdaptersStatus
@@ -107,7 +107,7 @@ class NetworkTask:
             key, known = keys.node_status_key(context.node, "adapters"), view.adapters.get(context.node)
             reported = reportable_adapters(view, _interfaces(*found))
             changed_at_s = known.record.other_machine_at_s if known is not None else 0.0
-            if known is not None and is_other_machine(known.record.adapters, reported):
+            if known is not None and is_machine_replaced(known.record.adapters, reported):
                 changed_at_s = context.wall_time_s()
             status = NodeAdaptersStatus(
                 node=context.node,

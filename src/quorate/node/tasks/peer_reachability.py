@@ -18,8 +18,8 @@ from quorate.node.context import NodeContext
 from quorate.runtime.clock import boot_time_s
 
 CHECK_INTERVAL_S: Final = 1.0
-MIN_CHECKS_PER_ETCD_PROBE: Final = 5
-MAX_CHECKS_PER_ETCD_PROBE: Final = 30
+MIN_ETCD_PROBE_INTERVAL_TICKS: Final = 5
+MAX_ETCD_PROBE_INTERVAL_TICKS: Final = 30
 """The maximum number of check rounds between probes of responsive etcd members. Larger clusters probe less often."""
 MAX_MISSED_ETCD_PROBES: Final = 3
 STATUS_REPORT_DELAY_S: Final = 1.0
@@ -73,7 +73,9 @@ class PeerReachabilityTask:
         results = await asyncio.gather(*(self._serves(node) for node in nodes))
         view.unadmitted_members = frozenset(node for node, serves in zip(nodes, results, strict=True) if serves)
         self._checks += 1
-        every = max(MIN_CHECKS_PER_ETCD_PROBE, 0 if self._missed else min(len(view.nodes), MAX_CHECKS_PER_ETCD_PROBE))
+        every = max(
+            MIN_ETCD_PROBE_INTERVAL_TICKS, 0 if self._missed else min(len(view.nodes), MAX_ETCD_PROBE_INTERVAL_TICKS)
+        )
         if self._checks % every == 0:
             await self._context.defer_to_leases()
             await self._check_members()

@@ -20,7 +20,7 @@ SAVE_INTERVAL_S: Final = 0.3
 STORE_READ_TIMEOUT_S: Final = 1.0
 
 
-class ReadPosition(Value, frozen=True, kw_only=True):
+class LastReadRevision(Value, frozen=True, kw_only=True):
     """The revision up to which a node has read the store."""
 
     generation: int
@@ -40,7 +40,7 @@ class ReadPosition(Value, frozen=True, kw_only=True):
         return revision >= self.revision and (formed > self.revision or formed == self.formed)
 
 
-class ReadPositionTask:
+class LastReadRevisionTask:
     """Saves the last store revision that this node has read, to detect a rollback of the store after a restart."""
 
     def __init__(self, context: NodeContext) -> None:
@@ -58,7 +58,7 @@ class ReadPositionTask:
             position, formed = self._view.position, self._view.formed.revision if self._view.formed else 0
             if not position.revision:
                 continue
-            reached = ReadPosition(generation=position.generation, revision=position.revision, formed=formed)
+            reached = LastReadRevision(generation=position.generation, revision=position.revision, formed=formed)
             if reached != written:
                 written = reached
                 try:
@@ -78,8 +78,8 @@ class ReadPositionTask:
         )
 
 
-def _load(path: Path) -> ReadPosition | None:
+def _load(path: Path) -> LastReadRevision | None:
     try:
-        return decode(path.read_bytes(), ReadPosition, str(path))
+        return decode(path.read_bytes(), LastReadRevision, str(path))
     except (OSError, CorruptData):
         return None

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from quorate.core.housekeeping.history_retention import HistoryRef, records_to_delete, tokens_to_delete
+from quorate.core.housekeeping.history_retention import HistoryRecordRef, records_to_delete, tokens_to_delete
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.cluster.enrolment import TokenRecord
@@ -54,7 +54,7 @@ class RetentionTask:
         snapshot = await self._store.read(prefixes=(keys.AUDIT, keys.TOKEN), timeout_s=STORE_READ_TIMEOUT_S)
         deletable = records_to_delete(
             (
-                HistoryRef(item.key.removeprefix(keys.AUDIT), item.mod_revision)
+                HistoryRecordRef(item.key.removeprefix(keys.AUDIT), item.mod_revision)
                 for item in snapshot.items
                 if item.key.startswith(keys.AUDIT)
             ),

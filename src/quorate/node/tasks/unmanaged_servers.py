@@ -16,7 +16,7 @@ from quorate.core.failover.orphaned_resources import is_in_maintenance
 from quorate.core.group_run.unmanaged import (
     LeaseValidity,
     VmAction,
-    server_problems,
+    unmanaged_report_problems,
     unmanaged_servers_status,
     vm_action,
 )
@@ -33,7 +33,7 @@ from quorate.node.tasks.reports import StoreChangeWaiter, write_status
 from quorate.ports.store import StoreError
 from quorate.resources.postgresql.config.manifest import MANIFEST as POSTGRESQL
 from quorate.resources.redis.manifest import MANIFEST as REDIS
-from quorate.resources.server_processes import SERVER_FINDERS, RunningServer, ServerKey, user_ids
+from quorate.resources.server_processes import SERVER_FINDERS, RunningServer, ServerSearchKey, user_ids
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
@@ -47,7 +47,7 @@ STOP_GRACE_PERIOD_S: Final = 3.0
 """Seconds before SIGKILL. Shorter than a resource's start waits for the server to exit before the group fails over."""
 POST_MAINTENANCE_GRACE_S: Final = 10.0
 """Seconds after maintenance in which a group's owner can report that its virtual machine was migrated manually."""
-STOPPED_REPORT_TTL_S: Final = 600.0
+STOPPED_SERVER_REPORT_TTL_S: Final = 600.0
 SEARCH_TIMEOUT_S: Final = 5.0
 """The timeout of a search. A hung search delays those for other types once, by this time."""
 JOIN_TIMEOUT_S: Final = 20.0
@@ -61,7 +61,7 @@ class WatchedServer(Value, frozen=True, kw_only=True):
     """The saved details of a resource whose server (a database or VM) must not run outside the cluster's control."""
 
     name: str
-    key: ServerKey
+    key: ServerSearchKey
     is_wanted: bool
     may_stop: bool
     data: str = ""
@@ -151,7 +151,7 @@ class UnmanagedServerTask:
         for resource in self._stopping.keys() - found.keys() - unknown:
             self._stopped[resource] = now_s, self._stopping.pop(resource)[1]
         self._stopped = {
-            r: one for r, one in self._stopped.items() if r in watches and now_s < one[0] + STOPPED_REPORT_TTL_S
+            r: one for r, one in self._stopped.items() if r in watches and now_s < one[0] + STOPPED_SERVER_REPORT_TTL_S
         }
         stopped = {resource: shown for resource, (_, shown) in self._stopped.items()}
         self.report = UnmanagedServersStatus(
@@ -206,7 +206,7 @@ class UnmanagedServerTask:
         is_ours = not spec.possible_owners or context.node in spec.possible_owners
         return WatchedServer(
             name=view.resource_name(spec),
-            key=ServerKey.of(spec.type, spec.id, _DEFAULTS.get(spec.type, {}) | dict(spec.properties)),
+            key=ServerSearchKey.of(spec.type, spec.id, _DEFAULTS.get(spec.type, {}) | dict(spec.properties)),
             is_wanted=is_wanted,
             may_stop=is_wanted and not is_in_maintenance(view, spec, context.node, context.wall_time_s()),
             data=known.record.data.partition("#")[0] if is_ours and known and not known.record.adoption else "",
@@ -259,8 +259,8 @@ class UnmanagedServerTask:
         """Return the problems with unmanaged servers on this node that are not yet published in the store."""
         context, name = self._context, self._context.local_spec().name
         is_up = context.node in context.view.authority.up()
-        shown = server_problems(unmanaged_servers_status(context.view, context.node), name) if is_up else []
-        return [one for one in server_problems(self.report, name) if one not in shown]
+        shown = unmanaged_report_problems(unmanaged_servers_status(context.view, context.node), name) if is_up else []
+        return [one for one in unmanaged_report_problems(self.report, name) if one not in shown]
 
 
 class _UnmanagedServerFinder:
@@ -277,7 +277,7 @@ class _UnmanagedServerFinder:
         """The cache of inspected processes. The value is None for kernel threads and processes that the cluster
         manages."""
 
-    async def run(self, servers: Mapping[str, ServerKey]) -> dict[str, RunningServer]:
+    async def run(self, servers: Mapping[str, ServerSearchKey]) -> dict[str, RunningServer]:
         """Return the unmanaged running server of each resource in `servers` that has this finder's type."""
         own = {resource: key for resource, key in servers.items() if key.type == self._kind}
         try:
@@ -290,7 +290,7 @@ class _UnmanagedServerFinder:
         self.has_failed = False
         return found
 
-    def _find(self, servers: Mapping[str, ServerKey]) -> dict[str, RunningServer]:
+    def _find(self, servers: Mapping[str, ServerSearchKey]) -> dict[str, RunningServer]:
         names = {key.users for key in servers.values()}
         if names != set(self._users) or boot_time_s() >= self._users_until_s:
             self._users = {users: user_ids(users) for users in names}

@@ -108,7 +108,7 @@ def witness_directories(file_paths: FilePaths) -> tuple[WitnessDirectory, ...]:
     return tuple(WitnessDirectory(path.parent) for path in sorted(witness_root(file_paths).glob("*/witness.json")))
 
 
-def witness_records(file_paths: FilePaths) -> dict[WitnessDirectory, WitnessHostState]:
+def read_witness_settings(file_paths: FilePaths) -> dict[WitnessDirectory, WitnessHostState]:
     """Return this witness host's saved settings for each cluster, skipping corrupt files."""
     found: dict[WitnessDirectory, WitnessHostState] = {}
     for directory in witness_directories(file_paths):
@@ -122,7 +122,7 @@ def find_witness_directory(file_paths: FilePaths, cluster: str) -> WitnessDirect
 
     If the cluster's settings file is corrupt, only the ID matches.
     """
-    records = witness_records(file_paths)
+    records = read_witness_settings(file_paths)
     names = {
         directory: records[directory].cluster_name if directory in records else directory.path.name
         for directory in witness_directories(file_paths)

@@ -32,12 +32,12 @@ from quorate.api.listeners.unauthenticated import (
     stream_protocol_factory,
     tcp_listener,
 )
-from quorate.client.bootstrap_request import post_once
+from quorate.client.bootstrap_request import post_without_retry
 from quorate.client.errors import CallFailed
 from quorate.client.key_pinning import PinnedKeysSSLContext
 from quorate.control.nodes.join_witness import node_info_for_witness
 from quorate.core.authority.timings import PROFILES
-from quorate.core.membership.etcd_versions import version_change_problems
+from quorate.core.membership.etcd_versions import etcd_upgrade_problems
 from quorate.core.quorum.member_rollback import LogRollback
 from quorate.core.quorum.witness_host import (
     CreateMember,
@@ -232,7 +232,7 @@ class WitnessMemberRunner:
     async def _run_member(self, peers: PeerClient, member: int, listed: tuple[Member, ...]) -> None:
         binary = etcd_binary(self._etcd)
         version = await in_thread(read_binary_version, binary)
-        for problem in version_change_problems(self._record.etcd, self._record.name, version):
+        for problem in etcd_upgrade_problems(self._record.etcd, self._record.name, version):
             self._log_once(f"{problem.what}; {problem.remedy}")
             async with self._status_server("waiting"):
                 return await asyncio.sleep(CHECK_INTERVAL_S)
@@ -439,7 +439,7 @@ def fetch_keys(directory: WitnessDirectory, record: WitnessHostState) -> Witness
         for address in node.addresses.values():
             url = f"https://[{address}]:{node.api_port}" if ":" in address else f"https://{address}:{node.api_port}"
             try:
-                return post_once(
+                return post_without_retry(
                     url,
                     PinnedKeysSSLContext.with_keys([node.public_key]),
                     "/v1/witness-keys",

@@ -55,10 +55,10 @@ MOUNT_COMMAND_TIMEOUT_S: Final = 86_400.0
 """The last-resort timeout for `mount` and `umount`. Normally the resource's own timeout cancels them."""
 FILE_SERVER_TIMEOUT_S: Final = 5.0
 CHECK_INTERVAL_S: Final = 0.02
-HANG_CHECK_INTERVAL_S: Final = 1.0
+DISK_HANG_POLL_INTERVAL_S: Final = 1.0
 KILL_TIMEOUT_S: Final = 2.0
 """How long killed processes may take to exit before the file system is shut down regardless."""
-RELEASE_TIMEOUT_S: Final = 5.0
+BUSY_DEVICE_TIMEOUT_S: Final = 5.0
 MAX_KILL_ROUNDS: Final = 3
 """How often one unmount kills processes that keep the file system busy indirectly. Their user can start new ones."""
 MAX_LISTED_PROCESSES: Final = 3
@@ -218,7 +218,7 @@ class MountManager(Mounts):
         work = start_task(self._cut(path), f"cut {path}", raises=Exception) if not self.disk_hang() else None
         try:
             while work is not None and not self.disk_hang():  # the disk can start to hang at any step
-                if (await asyncio.wait({work}, timeout=HANG_CHECK_INTERVAL_S))[0]:
+                if (await asyncio.wait({work}, timeout=DISK_HANG_POLL_INTERVAL_S))[0]:
                     work.result()
                     return
         finally:
@@ -321,14 +321,14 @@ class MountManager(Mounts):
         """
         now_s, handle = asyncio.get_running_loop().time, self._held[path]
         number = handle.number if isinstance(handle, FileSystemHandle) else 0
-        deadline_s, kill_at_s, kills_left = now_s() + RELEASE_TIMEOUT_S, None, MAX_KILL_ROUNDS
+        deadline_s, kill_at_s, kills_left = now_s() + BUSY_DEVICE_TIMEOUT_S, None, MAX_KILL_ROUNDS
         try:
             while not await in_thread(file_systems.is_released, path):
                 # A killed process holds a mount briefly, or until the first attempt aborts its wait for the server.
                 await in_thread(unmount_all, self._mounts(path), force=by_force)
                 if not self._mounts(path) and (kill_at_s is None or now_s() >= kill_at_s):
                     chosen = signal.SIGTERM if kill_at_s is None else signal.SIGKILL
-                    named = await in_thread(hidden_holders.signal_user_namespaces, path, number, chosen)
+                    named = await in_thread(hidden_holders.signal_namespace_holders, path, number, chosen)
                     if named and kill_at_s is None:
                         self._log(f"these processes keep a copy of the mount, and are killed: {', '.join(named)}")
                         kill_at_s, deadline_s = now_s() + grace_s, deadline_s + grace_s

@@ -22,7 +22,7 @@ from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, 
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.adapters.process.sandbox import Sandbox as LaunchedSandbox
-from quorate.adapters.program_cgroups import CgroupLimits, LimitsUnavailable, ProgramCgroup, initial_controllers
+from quorate.adapters.program_cgroups import CgroupLimits, LimitsUnavailable, ProgramCgroup, cached_controllers
 from quorate.files.cgroups import cgroup_directory, cgroup_of
 from quorate.files.mounts import mounts_are_shared
 from quorate.resource_host.facilities.handles import HandlesClient
@@ -393,7 +393,7 @@ class ProgramLimiter:
         if limits == CgroupLimits():
             return ProgramLimits(program, None)
         try:
-            return ProgramLimits(program, ProgramCgroup(initial_controllers(), self._names, limits))
+            return ProgramLimits(program, ProgramCgroup(cached_controllers(), self._names, limits))
         except LimitsUnavailable as problem:
             requested = {"max_processes": limits.processes, "max_memory_mib": limits.memory_mib}
             limits_text = " and ".join(f"{name}={value}" for name, value in requested.items() if value)

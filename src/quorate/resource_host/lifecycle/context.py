@@ -48,7 +48,7 @@ PROGRESS_RATE_LIMIT: Final = (100, 1.0)
 """The rate limit for one resource's progress reports: a count, and a period in seconds."""
 
 
-class ContextHost(Protocol):
+class ResourceHostProtocol(Protocol):
     """The interface of the resource host that `InstanceContext` uses."""
 
     calls: CallTable
@@ -60,7 +60,7 @@ class ContextHost(Protocol):
         ...
 
 
-class ContextInstance(Protocol):
+class InstanceProtocol(Protocol):
     """The interface of a running resource (`Instance`) that `InstanceContext` uses."""
 
     resource_id: str
@@ -83,7 +83,7 @@ class ContextInstance(Protocol):
 class InstanceContext(Context):
     """Implements the SDK's `Context`, through which a resource type's code accesses its resource and the node."""
 
-    def __init__(self, instance: ContextInstance, resource_host: ContextHost, facilities: Facilities) -> None:
+    def __init__(self, instance: InstanceProtocol, resource_host: ResourceHostProtocol, facilities: Facilities) -> None:
         self._instance = instance
         self._resource_host = resource_host
         self._facilities = facilities
@@ -236,8 +236,8 @@ class InstanceContext(Context):
 
     @override
     def lock(self, reason: str) -> None:
-        self._instance.handle_event(phases.LockChanged(safe_text(reason or "locked")))
+        self._instance.handle_event(phases.ResourceLockChanged(safe_text(reason or "locked")))
 
     @override
     def unlock(self) -> None:
-        self._instance.handle_event(phases.LockChanged(""))
+        self._instance.handle_event(phases.ResourceLockChanged(""))

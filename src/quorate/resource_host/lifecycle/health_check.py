@@ -29,7 +29,7 @@ from quorate.wire.host_channel import Open
 STARTUP_CHECK_INTERVAL_S: Final = 1.0
 OUTAGE_RETRY_DELAY_S: Final = 1.0
 """The delay before a check that failed during a network outage is retried."""
-MESSAGE_RATE_LIMIT: Final = (5, 60.0)
+NEW_PROBLEM_RATE_LIMIT: Final = (5, 60.0)
 """The rate limit (count, seconds) for results that differ only in their message. Each one is written to etcd."""
 
 
@@ -45,7 +45,7 @@ class PeriodicHealthCheck:
         self._changed, self._outages = changed, outages
         self._task: asyncio.Task[None] | None = None
         self._settings: tuple[object, ...] = ()
-        self._new_problems = RateLimiter(*MESSAGE_RATE_LIMIT)
+        self._new_problems = RateLimiter(*NEW_PROBLEM_RATE_LIMIT)
 
     def run(self, spec: Open, processes: Processes, online_since_s: float) -> None:
         """Start running the health check periodically, unless it is already running with these settings.

@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Protocol, assert_never, cast
 
-from quorate.files.path_uses import USES_CHECKED_BEFORE_START, unsafe_path_error
+from quorate.files.path_uses import PATH_USES_CHECKED_AT_START, unsafe_path_error
 from quorate.model.base import replace
 from quorate.model.resources.agents import is_ocf_agent_type
 from quorate.model.resources.properties import ApplyTime, PropertyValue
@@ -23,11 +23,11 @@ from quorate.model.security.secret import Secret
 from quorate.resource_host.facilities.bundle import Facilities
 from quorate.resource_host.facilities.start_markers import AgentAction, StartMarkerStore
 from quorate.resource_host.lifecycle import phases, state_machine
-from quorate.resource_host.lifecycle.context import LOG_RATE_LIMIT, ContextHost, InstanceContext
+from quorate.resource_host.lifecycle.context import LOG_RATE_LIMIT, InstanceContext, ResourceHostProtocol
 from quorate.resource_host.lifecycle.health_check import OUTAGE_RETRY_DELAY_S, PeriodicHealthCheck
 from quorate.resource_host.lifecycle.program_reports import ProgramStatusTracker
 from quorate.resource_host.lifecycle.replica import ReplicaRunner
-from quorate.resource_host.lifecycle.terminator import Terminator
+from quorate.resource_host.lifecycle.terminator import ResourceTerminator
 from quorate.resource_host.lifecycle.type_calls import INFINITE_TIMEOUT_S, ResourceTypeCaller
 from quorate.resource_host.outages import OutageDetector
 from quorate.resource_host.type_code import RateLimiter, call_type_method, safe_text
@@ -69,7 +69,7 @@ DISK_TIMEOUT_S: Final = 30.0
 RETRY_DELAY_S: Final = 0.2
 
 
-class ResourceHost(ContextHost, Protocol):
+class ResourceHost(ResourceHostProtocol, Protocol):
     """The interface of the resource host process that an `Instance` uses."""
 
     start_notes: StartMarkerStore
@@ -149,7 +149,7 @@ class Instance:
         it."""
         self._resource_host = resource_host
         self._pending_properties: tuple[Mapping[str, PropertyValue], Mapping[str, Secret]] | None = None
-        self.resource = phases.ResourceMachineState(
+        self.resource = phases.StateMachineState(
             _intervals(spec, kind), since_s=running_time_s(), maintained=spec.maintained
         )
         self._log_lines = RateLimiter(*LOG_RATE_LIMIT)
@@ -158,7 +158,7 @@ class Instance:
         self._calls = ResourceTypeCaller(
             self.resource_id, resource_host.calls, resource_host.log, spec.deadlock_timeout_ms
         )
-        self._terminator = Terminator(
+        self._terminator = ResourceTerminator(
             self._type,
             self._calls,
             partial(resource_host.force_cleanup, self.resource_id),
@@ -622,7 +622,7 @@ class _PathSafetyChecker:
 
     async def require_safe(self, values: Mapping[str, PropertyValue]) -> None:
         """Raise CannotComeOnlineHere if an unprivileged user of this node can modify a path in the properties."""
-        if refusal := await unsafe_path_error(self._definitions, values, USES_CHECKED_BEFORE_START, self._disk):
+        if refusal := await unsafe_path_error(self._definitions, values, PATH_USES_CHECKED_AT_START, self._disk):
             raise CannotComeOnlineHere(refusal)
 
 

@@ -44,7 +44,7 @@ class LifecycleState(LocalValue):
     failure: FailureKind | None = None
 
 
-class ResourceMachineState(LocalValue):
+class StateMachineState(LocalValue):
     """The state of one resource's lifecycle state machine. Times are seconds since boot, minus time suspended."""
 
     intervals: ResourceTimings
@@ -143,7 +143,7 @@ class FailureCleared(LocalValue):
     """Event: a failure that the resource type had reported, and that left the resource online, is resolved."""
 
 
-class LockChanged(LocalValue):
+class ResourceLockChanged(LocalValue):
     """Event: the resource type blocks start, stop and move requests for `reason`, or unblocks them if it is ""."""
 
     reason: str
@@ -177,7 +177,7 @@ Event = (
     | FailureReported
     | FailureSuspected
     | FailureCleared
-    | LockChanged
+    | ResourceLockChanged
     | MaintenanceChanged
     | CheckReturned
     | Tick
@@ -212,4 +212,4 @@ class ReportState(LocalValue):
 
 
 Effect = CallOnline | CallOffline | CallTerminate | RunHealthCheck | ReportState
-TransitionResult = tuple[ResourceMachineState, tuple[Effect, ...]]
+TransitionResult = tuple[StateMachineState, tuple[Effect, ...]]

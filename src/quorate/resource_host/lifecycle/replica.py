@@ -59,7 +59,7 @@ class _Changes(TypedDict, total=False):
     request: str
 
 
-class ReplicaHost(Protocol):
+class ReplicaInstanceProtocol(Protocol):
     """The interface of a running resource (`Instance`) that its replica uses."""
 
     @property
@@ -84,7 +84,12 @@ class ReplicaRunner:
     """Executes the daemon's replication commands on a resource's local replica, and reports the replica's state."""
 
     def __init__(
-        self, resource_id: str, kind: ReplicatedType, file: Path, calls: ResourceTypeCaller, host: ReplicaHost
+        self,
+        resource_id: str,
+        kind: ReplicatedType,
+        file: Path,
+        calls: ResourceTypeCaller,
+        host: ReplicaInstanceProtocol,
     ) -> None:
         """Load the replica's persistent state. Raises OSError or CorruptData."""
         self.is_running = False

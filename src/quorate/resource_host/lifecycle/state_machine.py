@@ -33,15 +33,15 @@ from quorate.resource_host.lifecycle.phases import (
     HealthCheckKind,
     LifecycleMethod,
     LifecycleState,
-    LockChanged,
     MaintenanceChanged,
     OfflineRequested,
     OnlineRequested,
     Phase,
     ProgressReported,
     ReportState,
-    ResourceMachineState,
+    ResourceLockChanged,
     RunHealthCheck,
+    StateMachineState,
     StopFailed,
     TerminateRequested,
     Tick,
@@ -53,7 +53,7 @@ TRANSIENT_FAILURE_MIN_UPTIME_S: Final = 5.0
 """The uptime after which a failure can count as transient. A resource that fails sooner serves no clients."""
 
 
-def next_tick_time(resource: ResourceMachineState) -> float | None:
+def next_tick_time(resource: StateMachineState) -> float | None:
     """Return when the next event `Tick` is due for the resource, or None."""
     match resource.phase:
         case Phase.STARTING | Phase.STOPPING:
@@ -81,7 +81,7 @@ def awaited_call(phase: Phase) -> LifecycleMethod | None:
             assert_never(unreachable)
 
 
-def step(resource: ResourceMachineState, event: Event, now_s: float) -> TransitionResult:
+def step(resource: StateMachineState, event: Event, now_s: float) -> TransitionResult:
     """Return the resource's new state after an event, and the effects that the resource host must execute."""
     match event:
         case OnlineRequested():
@@ -108,7 +108,7 @@ def step(resource: ResourceMachineState, event: Event, now_s: float) -> Transiti
             return _failure_suspected(resource)
         case FailureCleared():
             return _failure_cleared(resource)
-        case LockChanged(reason):
+        case ResourceLockChanged(reason):
             return _lock_changed(resource, reason)
         case MaintenanceChanged(on):
             return _maintenance_changed(resource, now_s, on=on)
@@ -120,36 +120,36 @@ def step(resource: ResourceMachineState, event: Event, now_s: float) -> Transiti
             assert_never(unreachable)
 
 
-def _stop_failed(resource: ResourceMachineState, detail: str, now_s: float) -> TransitionResult:
+def _stop_failed(resource: StateMachineState, detail: str, now_s: float) -> TransitionResult:
     if resource.phase is not Phase.TERMINATING or resource.reported.state is ReportedState.UNABLE_TO_STOP:
         return resource, ()
     return _with_status(resource, LifecycleState(ReportedState.UNABLE_TO_STOP, detail), now_s), (ReportState(),)
 
 
-def _progress_reported(resource: ResourceMachineState, detail: str, number: int, now_s: float) -> TransitionResult:
+def _progress_reported(resource: StateMachineState, detail: str, number: int, now_s: float) -> TransitionResult:
     if resource.phase not in (Phase.STARTING, Phase.STOPPING) or (detail, number) == resource.last_report:
         return resource, ()
     resource = replace(resource, last_report=(detail, number), reported=replace(resource.reported, detail=detail))
     return replace(resource, checkpoint=resource.checkpoint + 1, last_progress_s=now_s), (ReportState(),)
 
 
-def _failure_cleared(resource: ResourceMachineState) -> TransitionResult:
+def _failure_cleared(resource: StateMachineState) -> TransitionResult:
     if resource.phase is not Phase.ONLINE or resource.reported.failure is None:
         return resource, ()
     return replace(resource, reported=LifecycleState(ReportedState.ONLINE)), (ReportState(),)
 
 
-def _lock_changed(resource: ResourceMachineState, reason: str) -> TransitionResult:
+def _lock_changed(resource: StateMachineState, reason: str) -> TransitionResult:
     if resource.phase is Phase.OFFLINE or resource.locked == reason:
         return resource, ()
     return replace(resource, locked=reason), (ReportState(),)
 
 
-def _with_status(resource: ResourceMachineState, reported: LifecycleState, now_s: float) -> ResourceMachineState:
+def _with_status(resource: StateMachineState, reported: LifecycleState, now_s: float) -> StateMachineState:
     return replace(resource, reported=reported, since_s=now_s, checkpoint=0, last_progress_s=now_s, last_report=None)
 
 
-def _start_if_wanted(resource: ResourceMachineState, now_s: float) -> TransitionResult:
+def _start_if_wanted(resource: StateMachineState, now_s: float) -> TransitionResult:
     if resource.phase is Phase.OFFLINE and resource.wanted_online:
         reported = LifecycleState(ReportedState.STARTING, "coming online")
         resource = replace(resource, phase=Phase.STARTING, early_failure=None, suspected=False)
@@ -157,7 +157,7 @@ def _start_if_wanted(resource: ResourceMachineState, now_s: float) -> Transition
     return resource, (ReportState(),)
 
 
-def _go_offline(resource: ResourceMachineState, reason: OfflineReason, now_s: float) -> TransitionResult:
+def _go_offline(resource: StateMachineState, reason: OfflineReason, now_s: float) -> TransitionResult:
     match resource.phase:
         case Phase.ONLINE:
             reported = LifecycleState(ReportedState.STOPPING, f"going offline: {reason.value}")
@@ -182,7 +182,7 @@ def _go_offline(resource: ResourceMachineState, reason: OfflineReason, now_s: fl
             assert_never(unreachable)
 
 
-def _terminate(resource: ResourceMachineState, outcome: LifecycleState, now_s: float) -> TransitionResult:
+def _terminate(resource: StateMachineState, outcome: LifecycleState, now_s: float) -> TransitionResult:
     if resource.phase is Phase.TERMINATING:
         return resource, (ReportState(),)
     reported = LifecycleState(ReportedState.STOPPING, f"ending: {outcome.detail}")
@@ -190,7 +190,7 @@ def _terminate(resource: ResourceMachineState, outcome: LifecycleState, now_s: f
     return _with_status(resource, reported, now_s), (ReportState(), CallTerminate())
 
 
-def _call_returned(resource: ResourceMachineState, problem: LifecycleState | None, now_s: float) -> TransitionResult:
+def _call_returned(resource: StateMachineState, problem: LifecycleState | None, now_s: float) -> TransitionResult:
     match resource.phase:
         case Phase.STARTING if problem is None and resource.early_failure is None:
             resource = replace(
@@ -228,7 +228,7 @@ def _call_returned(resource: ResourceMachineState, problem: LifecycleState | Non
             assert_never(unreachable)
 
 
-def _failure_reported(resource: ResourceMachineState, kind: FailureKind, detail: str, now_s: float) -> TransitionResult:
+def _failure_reported(resource: StateMachineState, kind: FailureKind, detail: str, now_s: float) -> TransitionResult:
     if kind is FailureKind.TRANSIENT and (
         resource.phase is not Phase.ONLINE or now_s < resource.since_s + TRANSIENT_FAILURE_MIN_UPTIME_S
     ):
@@ -244,7 +244,7 @@ def _failure_reported(resource: ResourceMachineState, kind: FailureKind, detail:
     return _terminate(replace(resource, wanted_online=False), LifecycleState(ReportedState.FAILED, detail, kind), now_s)
 
 
-def _failure_suspected(resource: ResourceMachineState) -> TransitionResult:
+def _failure_suspected(resource: StateMachineState) -> TransitionResult:
     """Start an is-alive check now.
 
     If one is already running, repeat it afterwards, because it may have started before the failure.
@@ -258,7 +258,7 @@ def _failure_suspected(resource: ResourceMachineState) -> TransitionResult:
     return replace(resource, polling=HealthCheckKind.IS_ALIVE), (RunHealthCheck(HealthCheckKind.IS_ALIVE),)
 
 
-def _check_returned(resource: ResourceMachineState, result: CheckReturned, now_s: float) -> TransitionResult:
+def _check_returned(resource: StateMachineState, result: CheckReturned, now_s: float) -> TransitionResult:
     if resource.phase is not Phase.ONLINE or resource.polling is not result.poll:
         return resource, ()
     looks_alive_s = now_s + resource.intervals.looks_alive_s
@@ -282,7 +282,7 @@ def _check_returned(resource: ResourceMachineState, result: CheckReturned, now_s
             assert_never(unreachable)
 
 
-def _maintenance_changed(resource: ResourceMachineState, now_s: float, *, on: bool) -> TransitionResult:
+def _maintenance_changed(resource: StateMachineState, now_s: float, *, on: bool) -> TransitionResult:
     if resource.maintained == on:
         return resource, ()
     resource = replace(resource, maintained=on)
@@ -293,14 +293,14 @@ def _maintenance_changed(resource: ResourceMachineState, now_s: float, *, on: bo
     return replace(resource, next_is_alive_s=now_s), (ReportState(),)
 
 
-def _ignore_failure(resource: ResourceMachineState, detail: str) -> TransitionResult:
+def _ignore_failure(resource: StateMachineState, detail: str) -> TransitionResult:
     reported = LifecycleState(ReportedState.ONLINE, f"in maintenance, failure ignored: {detail}" if detail else "")
     if not resource.maintained or resource.reported.failure is not None or reported == resource.reported:
         return resource, ()
     return replace(resource, reported=reported), (ReportState(),)
 
 
-def _tick(resource: ResourceMachineState, now_s: float) -> TransitionResult:
+def _tick(resource: StateMachineState, now_s: float) -> TransitionResult:
     due_s = next_tick_time(resource)
     if due_s is None or now_s < due_s:
         return resource, ()

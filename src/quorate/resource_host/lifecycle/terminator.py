@@ -29,7 +29,7 @@ FAILED_STOP_RETRY_INTERVAL_S: Final = 2.0
 An administrator may fix the cause in the meantime."""
 
 
-class Terminator:
+class ResourceTerminator:
     """Stops one resource immediately, by calling its type's `terminate` method until that succeeds.
 
     The callback `force_cleanup` is the fallback: it removes the resource's programs and addresses, or raises OSError.

@@ -34,7 +34,7 @@ from quorate.sdk.resource_type import ResourceProblem, ResourceType
 POLL_INTERVALS_S: Final = (2.0, 5.0, 10.0, 30.0, 60.0)
 RETRY_DELAYS_S: Final = (1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
 """The backoff delays after failed attempts. They grow because clouds rate-limit requests."""
-REASSIGN_WARNING_THRESHOLD: Final = 3
+REASSIGNMENTS_BEFORE_WARNING: Final = 3
 REASSIGN_WINDOW_S: Final = 600.0
 METADATA_CHECK_TIMEOUT_S: Final = 0.5
 
@@ -191,6 +191,6 @@ def _pauses(pauses_s: Sequence[float]) -> itertools.chain[float]:
 
 
 def _conflict_warning(address: str, corrections_s: Sequence[float]) -> str:
-    if len(corrections_s) < REASSIGN_WARNING_THRESHOLD:
+    if len(corrections_s) < REASSIGNMENTS_BEFORE_WARNING:
         return ""
     return f"somebody else moves {address} again and again; look for another cluster or a script that manages it"

@@ -25,7 +25,7 @@ from typing import Final
 import msgspec
 
 from quorate.files.path_permissions import writable_file_problem
-from quorate.model.base import CorruptData, Value, decode, encode, prepare_type, replace
+from quorate.model.base import CorruptData, Value, decode, encode, prepare_for_decoding, replace
 from quorate.model.problems import has_errors, quote_name
 from quorate.model.resources.registered_type import TYPE_NAME_PATTERN, code_digest
 from quorate.model.resources.resource_type import Manifest, check_manifest
@@ -258,7 +258,7 @@ def _run_reader(*arguments: str, code: bytes = b"") -> ManifestResult:
         .output
     )
     try:
-        return msgspec.json.decode(text, type=prepare_type(ManifestResult))
+        return msgspec.json.decode(text, type=prepare_for_decoding(ManifestResult))
     except msgspec.DecodeError:
         raise _NoResponse from None
 

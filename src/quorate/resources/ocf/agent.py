@@ -48,7 +48,7 @@ MONITOR_DEPTH_PROPERTY: Final = "monitor_depth"
 PROMOTE_PROPERTY: Final = "promote"
 TIMEOUT_PROPERTIES: Final = {"start": "start_timeout_ms", "stop": "stop_timeout_ms", "monitor": "monitor_timeout_ms"}
 MAX_ACTION_TIMEOUT_MS: Final = 86_400_000
-META_PROPERTIES: Final = frozenset({MONITOR_DEPTH_PROPERTY, PROMOTE_PROPERTY, *TIMEOUT_PROPERTIES.values()})
+NON_AGENT_PROPERTIES: Final = frozenset({MONITOR_DEPTH_PROPERTY, PROMOTE_PROPERTY, *TIMEOUT_PROPERTIES.values()})
 PACEMAKER_SHIM_DIRECTORY: Final = Path(__file__).with_name("pacemaker")
 CLONE_META_ATTRIBUTES: Final = (
     "clone_max",
@@ -69,9 +69,9 @@ OCF_ERR_CONFIGURED: Final = 6
 VALIDATE_ACTION: Final = "validate-all"
 VALIDATE_TIMEOUT_S: Final = 10.0
 BAD_PARAMETER_EXIT_CODES: Final = frozenset({2, 6})
-INCONCLUSIVE_EXIT_CODES: Final = frozenset({None, 3})
+VALIDATE_IGNORED_EXIT_CODES: Final = frozenset({None, 3})
 """The exit codes of a `validate-all` that timed out or is not implemented."""
-AGENTS_REJECTING_DEFAULTS: Final = frozenset({"heartbeat:nginx"})
+AGENTS_WITH_BROKEN_VALIDATE: Final = frozenset({"heartbeat:nginx"})
 """The agents that reject their own defaults with exit code 2, although the service starts with them."""
 
 REPLICATION_PARAMETERS: Final = {"heartbeat:pgsql": "rep_mode", "heartbeat:mysql": "replication_user"}
@@ -97,11 +97,11 @@ Their processes are killed when the node's lease expires. Other agents may also 
 which outlive all processes. So their groups fail over only once the lost node is confirmed to be off.
 """
 
-ADDRESS_PARAMETERS: Final = {"heartbeat:IPaddr": "ip", "heartbeat:IPaddr2": "ip", "heartbeat:IPv6addr": "ipv6addr"}
+IP_PARAMETER_BY_AGENT: Final = {"heartbeat:IPaddr": "ip", "heartbeat:IPaddr2": "ip", "heartbeat:IPv6addr": "ipv6addr"}
 """The name of the parameter with the IP address, for each agent that adds one. The address is checked after `stop`,
 because IPaddr2 reports success without removing it if the interface is down."""
 REMOVE_ADDRESS_TIMEOUT_MS: Final = 5_000
-DISKLESS_AGENTS: Final = frozenset(ADDRESS_PARAMETERS) | {
+DISKLESS_AGENTS: Final = frozenset(IP_PARAMETER_BY_AGENT) | {
     f"heartbeat:{name}"
     for name in ("IPsrcaddr", "MailTo", "Route", "SendArp", "iface-bridge", "iface-macvlan", "iface-vlan", "symlink")
 }
@@ -282,7 +282,7 @@ class OcfAgent(SandboxedService):
 
     async def _keeps_address(self, environment: dict[str, str]) -> bool:
         """Remove the agent's IP address if its `stop` left it behind. Return True if the removal failed."""
-        given = self.context.properties.get(ADDRESS_PARAMETERS.get(f"{self.provider}:{self.agent}", ""))
+        given = self.context.properties.get(IP_PARAMETER_BY_AGENT.get(f"{self.provider}:{self.agent}", ""))
         if self._refusal is not None:
             return False  # the agent has added nothing, so the address may be the node's own
         try:
@@ -349,7 +349,7 @@ class OcfAgent(SandboxedService):
             "OCF_RESOURCE_TYPE": cls.agent,
             "OCF_CHECK_LEVEL": str(depth),
             "HA_LOGFACILITY": "none",
-            **{f"OCF_RESKEY_{name}": value for name, value in parameters.items() if name not in META_PROPERTIES},
+            **{f"OCF_RESKEY_{name}": value for name, value in parameters.items() if name not in NON_AGENT_PROPERTIES},
         }
 
     @classmethod
@@ -374,8 +374,8 @@ class OcfAgent(SandboxedService):
             return None
         exit_code = None if ended.status is None or ended.status < 0 else ended.status
         result = CallEnd(exit_code=exit_code, output=ended.output.decode(errors="replace"))
-        ignored = INCONCLUSIVE_EXIT_CODES | (
-            {2} if f"{cls.provider}:{cls.agent}" in AGENTS_REJECTING_DEFAULTS else set()
+        ignored = VALIDATE_IGNORED_EXIT_CODES | (
+            {2} if f"{cls.provider}:{cls.agent}" in AGENTS_WITH_BROKEN_VALIDATE else set()
         )
         if exit_code in RUNNING_EXIT_CODES | ignored:
             return None

@@ -44,7 +44,7 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceFailed, 
 
 TESTED_AGENTS: Final = frozenset({"heartbeat:Stateful", "heartbeat:redis"})
 """The agents that are known to work as clones with our Pacemaker shims, and that use only processes and files."""
-SHIM_TIMEOUT_MS: Final = 15_000
+PACEMAKER_SHIM_TIMEOUT_MS: Final = 15_000
 """The timeout for the Pacemaker shims. They wait 10 s for a daemon that is restarting."""
 MONITOR_INTERVAL_S: Final = 10.0
 UNSYNCED_MONITOR_INTERVAL_S: Final = 1.0
@@ -287,7 +287,9 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     async def _query_roles(self) -> CloneRoles:
         result = await self._run(
-            (str(PACEMAKER_SHIM_DIRECTORY / "crm_mon"),), await self._environment("monitor", 0), SHIM_TIMEOUT_MS
+            (str(PACEMAKER_SHIM_DIRECTORY / "crm_mon"),),
+            await self._environment("monitor", 0),
+            PACEMAKER_SHIM_TIMEOUT_MS,
         )
         try:
             return _parse_roles(result.output, ocf_instance_name(self.context.resource_id))
@@ -296,7 +298,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     async def _query_score(self) -> int | None:
         argv = (str(PACEMAKER_SHIM_DIRECTORY / "crm_master"), "-l", "reboot", "-G", "-q")
-        result = await self._run(argv, await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
+        result = await self._run(argv, await self._environment("monitor", 0), PACEMAKER_SHIM_TIMEOUT_MS)
         text = result.output.strip()
         if result.exit_code != 0:
             return None

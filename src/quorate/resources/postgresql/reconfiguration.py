@@ -23,7 +23,7 @@ from quorate.runtime.clock import running_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 PROPERTIES_NEEDING_RESTART: Final = ("data_directory", "bin_directory", "user", "port", "logical_replication")
-NEW_BINARIES_LABEL: Final = "the newly installed PostgreSQL"
+UPGRADE_RESTART_REASON: Final = "the newly installed PostgreSQL"
 RETRY_INTERVAL_S: Final = 10.0
 """The delay before rejected values are tried again. A missing file may have been added."""
 POLL_INTERVAL_S: Final = 5.0
@@ -133,7 +133,7 @@ class Reconfigurer:
         names = {name for (name,) in await self._server.query(PENDING_RESTART_QUERY)}
         names.update(split_reloadable(self._server.settings, self._working or wanted)[1])
         is_replaced = await self._directories.binary_identity() != self._program
-        self.pending = (*sorted(names), *(NEW_BINARIES_LABEL,) * is_replaced)
+        self.pending = (*sorted(names), *(UPGRADE_RESTART_REASON,) * is_replaced)
 
     async def _load_state(self) -> None:
         if (file := self._file()) is not None:

@@ -35,7 +35,7 @@ ALLOWED_ADMIN_COMMANDS: Final = (
 """The admin commands that clients may use. `CONFIG GET` would reveal the replicas' password."""
 DENIED_COMMANDS: Final = ("migrate", "script|debug")
 """Other commands that clients may not use. They block the whole server while it waits for another machine."""
-FUNCTION_COMMANDS: Final = ("function|load", "function|delete", "function|flush", "function|restore")
+FUNCTION_WRITE_COMMANDS: Final = ("function|load", "function|delete", "function|flush", "function|restore")
 """The commands that can modify the cluster's Redis function (`redis.state`). An ACL cannot protect a single
 function."""
 
@@ -50,7 +50,7 @@ def acl_lines(
 ) -> list[str]:
     """Return the configuration lines that define the ACL users with these passwords."""
     allowed = (*ALLOWED_ADMIN_COMMANDS, *(REPLICATION_COMMANDS if clients_replicate else ()))
-    denied = (*DENIED_COMMANDS, *(() if client_functions else FUNCTION_COMMANDS))
+    denied = (*DENIED_COMMANDS, *(() if client_functions else FUNCTION_WRITE_COMMANDS))
     exceptions = (*(f"+{command}" for command in allowed), *(f"-{command}" for command in denied))
     users = {
         "default": (*password_rules(clients), "~* &* +@all -@admin", *exceptions),

@@ -22,7 +22,7 @@ from quorate.resources.redis.access import (
 from quorate.resources.redis.manifest import Settings
 from quorate.resources.redis.state import INFO_COMMAND, READ_STATE_COMMAND, RedisState, infer_lost_state, parse_state
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker
-from quorate.resources.server_processes import REDIS_DATASET_ID_FILE, ServerKey
+from quorate.resources.server_processes import REDIS_DATASET_ID_FILE, ServerSearchKey
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
@@ -47,7 +47,7 @@ MARK_TLS_ONLY_SCRIPT: Final = read_script(__file__, "note-secured", SECURED=TLS_
 
 WRITE_BLOCKING_SETTINGS: Final = ("maxmemory", "min-replicas-to-write")
 EXIT_UNRELATED_FILES, EXIT_NO_TLS_SUPPORT, EXIT_PLAINTEXT_ALLOWED = 3, 4, 5
-PREPARE_SCRIPT: Final = read_script(
+PRESTART_SCRIPT: Final = read_script(
     __file__,
     "prepare",
     NO_TLS=EXIT_NO_TLS_SUPPORT,
@@ -56,7 +56,7 @@ PREPARE_SCRIPT: Final = read_script(
     NOT_SECURED=EXIT_PLAINTEXT_ALLOWED,
 )
 START_SCRIPT: Final = read_script(__file__, "start")
-LOG_FILTER: Final = "/certificate/b; /(MASTER|master) |socket for SYNC|overcommit/d"
+LOG_FILTER_SED_SCRIPT: Final = "/certificate/b; /(MASTER|master) |socket for SYNC|overcommit/d"
 """A sed script that drops the messages that the server repeats every second while it has no primary."""
 SEND_COMMAND_SCRIPT: Final = read_script(__file__, "send")
 ANY_FILE_EXISTS_SCRIPT: Final = read_script(__file__, "has-any")
@@ -133,13 +133,13 @@ class Server:
         try:
             await self._ports.require_free()
         finally:  # if a server with our data has the port, that error wins: it is no reason for a failover
-            await require_no_server(ServerKey("redis", self.settings.data_directory, self.settings.user))
+            await require_no_server(ServerSearchKey("redis", self.settings.data_directory, self.settings.user))
         self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
         self._known, self._written_identity = None, ""
         self.is_secured, self.follows_plaintext = await self._prepare(), False
         self._credentials = credentials = await self._current_credentials()
         await self.files.write(self.settings.user, credentials, self._own_password)
-        argv = shell_command(START_SCRIPT, self.settings.data_directory, LOG_FILTER)
+        argv = shell_command(START_SCRIPT, self.settings.data_directory, LOG_FILTER_SED_SCRIPT)
         result = await self._call(argv, CONFIGURATION=self._configuration(credentials))
         if result.exit_code != 0:
             raise ResourceFailed(f"Redis was not started: {result.text}")
@@ -158,7 +158,7 @@ class Server:
 
     async def _prepare(self) -> bool:
         """Check the binaries and the data directory. Return False if old data still allows plaintext replication."""
-        result = await self._call(shell_command(PREPARE_SCRIPT, self.settings.data_directory))
+        result = await self._call(shell_command(PRESTART_SCRIPT, self.settings.data_directory))
         if result.exit_code == EXIT_NO_TLS_SUPPORT:
             raise CannotComeOnlineHere(
                 "Redis on this node was built without TLS, which its replicas need; build it with BUILD_TLS=yes, or: "

@@ -76,7 +76,7 @@ def parse_metadata(block: bytes) -> DrbdMetadata | None:
     return DrbdMetadata(ancestry=ancestry, size_bytes=sectors * 512, identity=identity, is_up_to_date=is_up_to_date)
 
 
-def foreign_data_problem(content: DiskContent) -> str:
+def disk_not_empty_error(content: DiskContent) -> str:
     """Return an error message if the disk has data that must not be overwritten, or "" if the disk is empty."""
     if content.is_empty:
         return ""
@@ -114,7 +114,7 @@ def choose_resync(
         return "changes" if is_related and not has_failed else "everything"
     if takes_over and is_behind:
         return "changes"
-    reason = foreign_data_problem(content)
+    reason = disk_not_empty_error(content)
     if takes_over and own is not None:
         reason = (
             "it has changes that the primary lacks; check which of the two you need, or give this node an empty disk"

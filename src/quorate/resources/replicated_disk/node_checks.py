@@ -10,7 +10,7 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.replicated_disks import drbd_device_path
 from quorate.model.text.amounts import format_size
 from quorate.resources.packages import install_hint
-from quorate.resources.replicated_disk.content import DiskContent, foreign_data_problem
+from quorate.resources.replicated_disk.content import DiskContent, disk_not_empty_error
 from quorate.resources.replicated_disk.kernel_device import (
     MINOR_IN_USE_MESSAGE,
     drbd_version_error,
@@ -52,7 +52,7 @@ def content_checks(content: DiskContent, settings: Settings, node: str) -> tuple
     if settings.takes_over_from(node):
         return (_check("disk_usable", "device", words, existing_data_error(content)),)
     if settings.take_over_from:
-        return (_check("disk_usable", "device", words, "" if content.metadata else foreign_data_problem(content)),)
+        return (_check("disk_usable", "device", words, "" if content.metadata else disk_not_empty_error(content)),)
     size = NodeCheck(
         code="disk_size",
         property="device",
@@ -60,7 +60,7 @@ def content_checks(content: DiskContent, settings: Settings, node: str) -> tuple
         passed=True,
         if_different="both must have the same size; create a partition or a logical volume on the larger one",
     )
-    return _check("disk_usable", "device", words, foreign_data_problem(content)), size
+    return _check("disk_usable", "device", words, disk_not_empty_error(content)), size
 
 
 def existing_data_error(content: DiskContent) -> str:

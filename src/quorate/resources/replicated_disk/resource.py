@@ -18,7 +18,7 @@ from quorate.model.base import replace
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.replicated_disk import node_checks
-from quorate.resources.replicated_disk.content import UUID_JUST_CREATED, foreign_data_problem
+from quorate.resources.replicated_disk.content import UUID_JUST_CREATED, disk_not_empty_error
 from quorate.resources.replicated_disk.manifest import MANIFEST, Settings
 from quorate.resources.replicated_disk.pair import INITIAL_POSITION, RANK_PRIMARY, RANK_STANDBY, DiskPosition, PairState
 from quorate.resources.replicated_disk.standby import DiskStandby
@@ -72,7 +72,7 @@ class ReplicatedDisk(DiskStandby):
                 and isinstance(recorded, int)
                 and (found.identity == recorded or found.ancestry.current == UUID_JUST_CREATED)
             )
-            if (fault := foreign_data_problem(content)) and not is_begun:
+            if (fault := disk_not_empty_error(content)) and not is_begun:
                 raise CannotComeOnlineHere(f"{settings.device} cannot be used, because {fault}")
             identity = recorded if isinstance(recorded, int) else identity
             await device.write_state(identity)

@@ -40,7 +40,7 @@ SUPPORTED_LV_LAYOUTS: Final = frozenset({"linear", "striped"})
 
 Logical volumes stay active when a lease expires, so only these layouts may be activated."""
 
-FULLREPORT_ARGUMENTS: Final = (
+LVM_FULLREPORT_ARGUMENTS: Final = (
     *("fullreport", "--foreign", "--reportformat", "json"),
     *("--configreport", "vg", "-o", "vg_systemid,vg_tags,vg_autoactivation"),
     *("--configreport", "pv", "-o", "pv_name"),
@@ -240,7 +240,7 @@ class LvmVolumeGroup(ResourceType):
         return True
 
     async def _read(self, group: str) -> _Report:
-        result = await self._call(*FULLREPORT_ARGUMENTS, group)
+        result = await self._call(*LVM_FULLREPORT_ARGUMENTS, group)
         if result.exit_code == EXIT_COMMAND_NOT_FOUND:
             raise CannotComeOnlineHere(f"the program lvm is missing on this node: {install_hint('lvm2')}")
         if result.exit_code:

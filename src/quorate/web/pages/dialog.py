@@ -30,8 +30,8 @@ from quorate.web.pages.settings import (
 )
 
 Form = Mapping[str, str]
-NODE_STOP_VERBS: Final = frozenset(("stop", "restart", "evict"))
-MOVE_BACK_VERB: Final = "move-back"
+NODE_STOP_ACTIONS: Final = frozenset(("stop", "restart", "evict"))
+MOVE_BACK_ACTION: Final = "move-back"
 SETTING_FIELD_PREFIX: Final = "set:"
 """Name prefix of the form fields for a resource type's properties, which can have any name."""
 
@@ -140,7 +140,7 @@ def _action_dialog(
         fields=chosen,
         hidden_fields={OVERRIDE_FIELD: "yes"} if form.get(OVERRIDE_FIELD) else {},
         note=f"{action.note}{_remaining_voters_text(summary, name)}"
-        if kind == "nodes" and verb in NODE_STOP_VERBS
+        if kind == "nodes" and verb in NODE_STOP_ACTIONS
         else action.note,
         role=action.role,
         typed_name=name if action.is_irreversible else "",
@@ -173,7 +173,7 @@ def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form
 
     The form field `group` lists the groups. With the verb `move-back`, the field `to` names one node per group.
     """
-    names, is_back = tuple(filter(None, form.get("group", "").split(","))), verb == MOVE_BACK_VERB
+    names, is_back = tuple(filter(None, form.get("group", "").split(","))), verb == MOVE_BACK_ACTION
     verb = "move" if is_back else verb
     action = ACTIONS.get(("groups", verb))
     nodes = tuple(form.get("to", "").split(",")) if is_back else (form.get("to", ""),) * len(names)
@@ -207,7 +207,7 @@ def _move_back_path(groups: Sequence[tuple[str, str]]) -> str:
     if len(groups) < 2:
         return next((f"/groups/{quote(name)}/move?{urlencode({'to': node})}" for name, node in groups), "")
     names, nodes = (",".join(found) for found in zip(*groups, strict=True))
-    return f"/several/{MOVE_BACK_VERB}?{urlencode({'group': names, 'to': nodes})}"
+    return f"/several/{MOVE_BACK_ACTION}?{urlencode({'group': names, 'to': nodes})}"
 
 
 def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyView], form: Form) -> Dialog:

@@ -15,7 +15,7 @@ from quorate.output.cluster_summary import (
     ClusterSummary,
     failover_targets,
     groups_at_risk,
-    is_online_or_stopped,
+    is_online_if_desired,
     with_display_state,
 )
 from quorate.output.instances import location_text
@@ -109,7 +109,7 @@ def group_list_page(
     found = [
         group
         for group in groups
-        if (shown != "unserved" or not is_online_or_stopped(group))
+        if (shown != "unserved" or not is_online_if_desired(group))
         and (shown != "at-risk" or group.name in risky)
         and (shown != "moved" or _has_moved(summary, group))
         and any(wanted in word.casefold() for word in _search_terms(group))
@@ -141,7 +141,7 @@ def group_list_page(
         shown,
         text,
         len(groups),
-        sum(not is_online_or_stopped(group) for group in groups),
+        sum(not is_online_if_desired(group) for group in groups),
         len(risky),
         sum(_has_moved(summary, group) for group in groups),
         _summary(groups, len(risky)),

@@ -18,7 +18,7 @@ from quorate.output.cluster_summary import (
     groups_without_failover_target,
     incident_indicator,
     is_in_transition,
-    is_online_or_stopped,
+    is_online_if_desired,
     node_loss_forecasts,
     quorum_critical_nodes,
     unavailable_groups,
@@ -29,10 +29,10 @@ from quorate.schema.incidents import IncidentView
 from quorate.schema.objects import ClusterStatus, GroupView, NodeView
 from quorate.web.pages.problem_panel import concerns_group_resource
 
-MAX_NODES_FOR_FULL_MAP: Final = 16
-MAX_GROUPS_FOR_FULL_MAP: Final = 200
+MAX_NODES_FOR_FULL_OVERVIEW: Final = 16
+MAX_GROUPS_FOR_FULL_OVERVIEW: Final = 200
 
-REDUNDANT_PROBLEM_CODES: Final = frozenset((
+PROBLEM_CODES_SHOWN_ELSEWHERE: Final = frozenset((
     "group_failed", "group_not_online", "group_partly_offline",
     "no_failover_target", "store_no_further_loss", "node_not_up",
     "node_quarantined",
@@ -117,7 +117,7 @@ def overview(
     `offline` maps each intentionally stopped group to its change history, which tells who stopped it.
     """
     status, placed = summary.status, dict[str, list[GroupView]]()
-    is_large = len(status.nodes) > MAX_NODES_FOR_FULL_MAP or len(status.groups) > MAX_GROUPS_FOR_FULL_MAP
+    is_large = len(status.nodes) > MAX_NODES_FOR_FULL_OVERVIEW or len(status.groups) > MAX_GROUPS_FOR_FULL_OVERVIEW
     for group in status.groups:
         placed.setdefault(group.owner, []).append(group)
         for instance in group.instances.nodes if group.instances is not None else ():
@@ -136,7 +136,7 @@ def overview(
 
 
 def _is_shown_elsewhere(problem: Problem, explained: Iterable[GroupView]) -> bool:
-    return problem.code in REDUNDANT_PROBLEM_CODES or any(
+    return problem.code in PROBLEM_CODES_SHOWN_ELSEWHERE or any(
         (problem.where == f"group.{group.name}" and problem.severity is Severity.ERROR)
         or (problem.code == "resource_on_probation" and concerns_group_resource(problem, group))
         for group in explained
@@ -244,7 +244,7 @@ def _column(
         left = (PlacedGroup(one.name, *group_badge(one.state, one.desired_state)) for one in here)
         return NodeColumn(node.name, sign, words, True, len(here), (*left, *gone))
     came = {name: one.previous_owner for name, one in moved.items() if one.owner == node.name != one.previous_owner}
-    shown = [group for group in here if not is_online_or_stopped(group) or group.name in risky] if is_large else here
+    shown = [group for group in here if not is_online_if_desired(group) or group.name in risky] if is_large else here
     placed = tuple(
         PlacedGroup(
             group.name,

@@ -14,7 +14,7 @@ from quorate.output.cluster_summary import (
     ClusterSummary,
     groups_without_failover_target,
     is_in_transition,
-    is_online_or_stopped,
+    is_online_if_desired,
     quorum_critical_nodes,
 )
 from quorate.output.times import DisplayClock
@@ -98,7 +98,7 @@ def group_panel(
     """Return a group's problem panel, or None if the group is healthy and would survive a node failure."""
     since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
     remedies, failed = tuple(map(parse_remedy, found.what_would_help)), failed_resource(group.resources)
-    if failed is not None or not (is_online_or_stopped(group) or is_in_transition(group)):
+    if failed is not None or not (is_online_if_desired(group) or is_in_transition(group)):
         if failed is not None:
             remedies = _with_settings_button(remedies, failed)
         elif group.state == "on_hold":
@@ -107,7 +107,7 @@ def group_panel(
             remedies += (_fallback_remedy(summary, group),)
         names = {group.name, *(one.name for one in group.resources)}
         causes = _sentences((*found.why_not_running, *found.waits_for, *found.due_now), names)
-        return ProblemPanel("risk" if is_online_or_stopped(group) else "fail", found.headline, causes, remedies, log)
+        return ProblemPanel("risk" if is_online_if_desired(group) else "fail", found.headline, causes, remedies, log)
     if summary.is_stale:
         return None
     if warnings := [

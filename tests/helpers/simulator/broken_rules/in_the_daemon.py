@@ -9,7 +9,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.admission import AdmissionController
 from quorate.core.authority.authority_view import AuthorityView, Versioned
 from quorate.core.authority.cluster_formation import ClusterFormation
-from quorate.core.authority.connectivity import PartitionRemedy, ResignRemedy
+from quorate.core.authority.connectivity import PartitionRemedy, ResignAsCoordinator
 from quorate.core.authority.coordinator_handover import CoordinatorHandover
 from quorate.core.authority.failure_detection import FailureDetector, Suspicion
 from quorate.core.authority.lease_change import LeaseTimeAdjuster
@@ -167,7 +167,7 @@ class ResignsToSilentNode(CoordinatorHandover):
     @override
     def _remedy(self, context: StepContext, up: frozenset[int]) -> PartitionRemedy | None:
         not_heard = up - {context.node} - {heard.peer.node for heard in context.report.heard if not heard.silent}
-        return ResignRemedy(min(not_heard)) if not_heard else super()._remedy(context, up)
+        return ResignAsCoordinator(min(not_heard)) if not_heard else super()._remedy(context, up)
 
     @override
     def take_over(self, context: StepContext, known: Versioned[CoordinatorRecord], why: str) -> None:

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from quorate.core.authority.lease import Lease, LeaseEffect, LeasePhase, PublishLeaseExpiry, ThawGroups
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer, Renewal
-from quorate.core.network.sessions import Envelope, HeartbeatVerdict, PeerSessions, SenderIdentity
-from quorate.node.sentinel.loop import LoopState, SentinelLoop
+from quorate.core.network.sessions import HeartbeatVerdict, PeerSessions, SenderIdentity, SessionHeader
+from quorate.node.sentinel.loop import HeartbeatLoopState, SentinelLoop
 from quorate.runtime.overriding import override
 
 
@@ -63,7 +63,7 @@ class DelayedIsAlive(PeerSessions):
 
     @staticmethod
     @override
-    def _is_fresh(envelope: Envelope, now: float, suspicion_s: float) -> bool:
+    def _is_fresh(envelope: SessionHeader, now: float, suspicion_s: float) -> bool:
         return True
 
 
@@ -77,7 +77,7 @@ class ComparesClocks(PeerSessions):
     @override
     def check_heartbeat(
         self,
-        envelope: Envelope,
+        envelope: SessionHeader,
         node: int,
         sender_identity: SenderIdentity,
         sent_at: float,
@@ -104,7 +104,7 @@ class FirstContactReplaces(PeerSessions):
     @override
     def check_heartbeat(
         self,
-        envelope: Envelope,
+        envelope: SessionHeader,
         node: int,
         sender_identity: SenderIdentity,
         sent_at: float,
@@ -139,7 +139,7 @@ class LeaseFromNextProgram(SentinelLoop):
     """Broken rule: the next program of a sentinel begins a new lease, instead of continuing the previous one."""
 
     @override
-    def resume(self, state: LoopState, now: float) -> None:
+    def resume(self, state: HeartbeatLoopState, now: float) -> None:
         super().resume(state, now)
         self.lease.lease_until = now + self.timings.lease_s
         self._outputs.append(

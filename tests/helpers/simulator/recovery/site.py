@@ -10,7 +10,7 @@ from typing import Final
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.nodes.evict import evict_node
-from quorate.core.membership.eviction_steps import EvictionCommit, next_eviction_step
+from quorate.core.membership.eviction_steps import EvictionTransaction, next_eviction_step
 from quorate.core.membership.quarantine import quarantine_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -116,7 +116,9 @@ class Site(SimCluster):
             return
         self.shut_down(number)
         statuses = [item.key for item in self.engine.read(prefixes=[f"{keys.STATUS}{number}/"]).items]
-        while isinstance(step := next_eviction_step(self.records(), number, None, statuses, "", 0.0), EvictionCommit):
+        while isinstance(
+            step := next_eviction_step(self.records(), number, None, statuses, "", 0.0), EvictionTransaction
+        ):
             self.store.execute(step.guards, step.writes)
             self.counts[(0, "node evicted")] += step.removes
         self.evicted.add(number)

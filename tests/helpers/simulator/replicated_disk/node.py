@@ -248,7 +248,7 @@ class Node:
 
     async def _stand_by(self, seen: Assignment, record: ReplicationRecord, status: ReplicaStatus) -> None:
         match step := replica.next_replica_step(self.number, seen, record, status, fits=status.fits):
-            case replica.SealReplica():
+            case replica.RejectOldPrimary():
                 await self.disk.seal()
                 self._sealed, self._step = seen.number, None
             case replica.FollowPrimary(primary=primary) if step != self._step:

@@ -15,7 +15,7 @@ from quorate.core.replication.primary_election import (
     most_advanced_node,
     reported_positions,
     with_new_primary,
-    without_discarded,
+    without_discarded_replicas,
 )
 from quorate.model.resources.replication import CommitQuorum, DurabilityRecord
 from simulator.replicated_disk.broken import Broken
@@ -138,7 +138,7 @@ class World:
             if not missing_reports(record, positions) and (3 - now.owner in positions or not is_patient):
                 if len(positions) < 2 and self._chance.random() < 0.8:
                     return
-                positions = without_discarded(record, positions)
+                positions = without_discarded_replicas(record, positions)
                 chosen = most_advanced_node(positions, [now.to])
                 self.choices += 1
                 self.equal_starts += len(set(positions.values())) < len(positions)

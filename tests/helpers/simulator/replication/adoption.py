@@ -5,9 +5,15 @@ from __future__ import annotations
 import dataclasses
 from enum import Enum
 
-from quorate.core.replication.adoption import AdoptData, adoption_number, adoption_step, data_identity, with_adoption
+from quorate.core.replication.adoption import (
+    MakeDataAuthoritative,
+    authoritative_data_number,
+    authoritative_data_step,
+    data_identity,
+    with_authoritative_data,
+)
 from quorate.model.base import replace
-from quorate.model.resources.replication import DataAdoption, ReplicaStatus, ReplicationRecord
+from quorate.model.resources.replication import AuthoritativeDataChoice, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment
 from quorate.runtime.overriding import override
 from simulator.replication.cluster_records import STATUS, Write
@@ -41,7 +47,7 @@ class AdoptingDatabase(ReplicatedDatabase):
 
     @property
     def _adoption(self) -> int:
-        return adoption_number(self.records.replication.data)
+        return authoritative_data_number(self.records.replication.data)
 
     @override
     def _event(self) -> None:
@@ -61,13 +67,15 @@ class AdoptingDatabase(ReplicatedDatabase):
                 return
             for one in previous:
                 one.primary = None
-        made = with_adoption(record, DataAdoption(node=node.number), self.nodes, records.statuses.values())
+        made = with_authoritative_data(
+            record, AuthoritativeDataChoice(node=node.number), self.nodes, records.statuses.values()
+        )
         source = self.chance.choice(list(self.nodes.values())).disk.log
         name, log = "data", source[: self.chance.randint(0, len(source))]
         if self.chance.random() < 0.3:
             name, log = "other", (Change(self.chance.randint(1, record.generation + 3), next(self._ids)),)
         in_archive = self.chance.choice([0, record.generation + 3])
-        self._named[adoption_number(made.data)] = name, log, in_archive
+        self._named[authoritative_data_number(made.data)] = name, log, in_archive
         self._highest_generation = max(record.generation, in_archive, *position_of(log)[:1])
         self.acknowledged, self.accepted.number = set(), 0
         self._execute(({}, {"replication": made}))
@@ -110,14 +118,18 @@ class AdoptingDatabase(ReplicatedDatabase):
 
     def _adopt(self, node: Node, record: ReplicationRecord) -> None:
         disk, view, status = node.disk, node.view, self._status(node)
-        if self.fault is BrokenAdoption.OLDER_DECISION and adoption_number(status.data) > adoption_number(record.data):
+        if self.fault is BrokenAdoption.OLDER_DECISION and authoritative_data_number(
+            status.data
+        ) > authoritative_data_number(record.data):
             status = replace(status, data="")
-        name, log, in_archive = self._named[adoption_number(record.data)]
+        name, log, in_archive = self._named[authoritative_data_number(record.data)]
         known = replace(record, generation=0) if self.fault is BrokenAdoption.GENERATION_OF_THE_DATA else record
         used = 0 if self.fault is BrokenAdoption.GENERATION_OF_THE_CLUSTER else in_archive
-        match adoption_step(known, view.assignment.number, status, view.statuses.get(f"{STATUS}{node.number}"), used):
-            case AdoptData(adoption=adoption):
-                if adoption < adoption_number(disk.data):
+        match authoritative_data_step(
+            known, view.assignment.number, status, view.statuses.get(f"{STATUS}{node.number}"), used
+        ):
+            case MakeDataAuthoritative(adoption=adoption):
+                if adoption < authoritative_data_number(disk.data):
                     raise Broke(f"node {node.number} has gone back to the data of an older decision")
                 node.primary, node.follows, node.fits = None, None, True
                 disk.log, disk.data, disk.complete = log, data_identity(name, adoption), True
@@ -130,12 +142,15 @@ class AdoptingDatabase(ReplicatedDatabase):
     @override
     def _run_primary(self, node: Node, now: Assignment) -> None:
         """A node that has not read the decision yet believes that the group must stay stopped."""
-        if adoption_number(node.view.replication.data) == self._adoption or self.fault is BrokenAdoption.WHILE_RUNNING:
+        if (
+            authoritative_data_number(node.view.replication.data) == self._adoption
+            or self.fault is BrokenAdoption.WHILE_RUNNING
+        ):
             super()._run_primary(node, now)
 
     @override
     def _promote(self, node: Node, number: int, record: ReplicationRecord) -> None:
-        if self._adoption and adoption_number(record.data) == self._adoption:
+        if self._adoption and authoritative_data_number(record.data) == self._adoption:
             _, log, _ = self._named[self._adoption]
             later = node.disk.log[len(log) :]
             if node.disk.log[: len(log)] != log or any(one.generation <= self._highest_generation for one in later):

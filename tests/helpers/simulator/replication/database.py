@@ -31,7 +31,7 @@ from quorate.core.replication.replica import (
     MarkInSync,
     MarkOutOfSync,
     RebuildReplica,
-    SealReplica,
+    RejectOldPrimary,
     may_promote,
     next_replica_step,
 )
@@ -310,7 +310,7 @@ class ReplicatedDatabase:
             return
         node.primary = None  # a previous primary stops all its processes before it does anything else
         match next_replica_step(node.number, now, view.replication, self._status(node), fits=node.fits):
-            case SealReplica(number=number):
+            case RejectOldPrimary(number=number):
                 disk.number = number
                 if self.broken is not Broken.NO_SEALS:
                     node.follows = None

@@ -11,7 +11,7 @@ from quorate.core.replication.primary_election import (
     most_advanced_node,
     reported_positions,
     with_new_primary,
-    without_discarded,
+    without_discarded_replicas,
     without_never_primary,
 )
 from quorate.model.base import replace
@@ -135,7 +135,7 @@ class ChoiceRules:
         self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]
     ) -> Mapping[int, ReplicationPosition]:
         positions = self.may_lead(record, positions)
-        return positions if self.broken is Broken.GIVEN_UP_COUNTS else without_discarded(record, positions)
+        return positions if self.broken is Broken.GIVEN_UP_COUNTS else without_discarded_replicas(record, positions)
 
     def may_lead(
         self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]

@@ -15,7 +15,7 @@ import click
 from quorate.adapters.backup_files import check_backup_target, read_backup, write_backup
 from quorate.adapters.encryption import new_scrypt_parameters
 from quorate.cli.secret_files import derive_backup_key, passphrase_options
-from quorate.cli.session import Session, local_command, print_problem, read_command, refuse_options, reject_empty
+from quorate.cli.session import Session, local_command, print_problem, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, print_page
 from quorate.model.backup.archive import Backup, BackupArchive, BackupManifest, BackupRequest
 from quorate.model.base import CorruptData
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     metavar="TEXT",
     help="Record this reason for the backup. `quorate history list` shows the reason.",
 )
-@read_command
+@read_only_command
 def backup(
     session: Session, target: str | None, checked: str | None, pass_phrase_file: str | None, ask: bool, reason: str
 ) -> None:

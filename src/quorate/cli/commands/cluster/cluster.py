@@ -18,8 +18,8 @@ from quorate.cli.secret_files import read_secret
 from quorate.cli.session import (
     DAEMON_RESTART_TIMEOUT_S,
     Session,
-    change_command,
-    read_command,
+    modifying_command,
+    read_only_command,
     refuse_options,
     reject_empty,
     require_argument,
@@ -50,7 +50,7 @@ cluster.add_command(of_cluster)
 
 @cluster.command("set")
 @click.argument("properties", nargs=-1, required=True, metavar="NAME=VALUE...")
-@change_command
+@modifying_command
 def set_properties(session: Session, properties: tuple[str, ...]) -> None:
     r"""Set properties of the cluster.
 
@@ -64,7 +64,7 @@ def set_properties(session: Session, properties: tuple[str, ...]) -> None:
 
 
 @cluster.command("resume-failover")
-@change_command
+@modifying_command
 def resume_failover(session: Session) -> None:
     r"""Resume failover after many nodes have failed.
 
@@ -80,7 +80,7 @@ def resume_failover(session: Session) -> None:
 
 
 @cluster.command("replace-keys")
-@change_command
+@modifying_command
 def replace_keys(session: Session) -> None:
     r"""Rotate the keys that all nodes share.
 
@@ -104,7 +104,7 @@ def replace_keys(session: Session) -> None:
 @click.argument("key", required=False, metavar="[KEY]")
 @click.option("--replace", is_flag=True, help="Replace the certificate by CERTIFICATE and KEY, or with --automatic.")
 @click.option("--automatic", is_flag=True, help="With --replace: let the cluster's CA issue the certificate again.")
-@change_command
+@modifying_command
 def tls_certificate(session: Session, certificate: str | None, key: str | None, replace: bool, automatic: bool) -> None:
     r"""Show or replace the cluster address's TLS certificate.
 
@@ -131,7 +131,7 @@ def tls_certificate(session: Session, certificate: str | None, key: str | None, 
 @cluster.command()
 @click.argument("operation_id", metavar="[ID]", required=False)
 @click.option("--cancel", is_flag=True, help="Cancel the operation with this ID.")
-@change_command
+@modifying_command
 def operations(session: Session, operation_id: str | None, cancel: bool) -> None:
     r"""List the operations in progress, or cancel one.
 
@@ -180,7 +180,7 @@ def operations(session: Session, operation_id: str | None, cancel: bool) -> None
     show_default=True,
     help="Timeout for each step.",
 )
-@read_command
+@read_only_command
 def upgrade(
     session: Session,
     command: str,
@@ -238,7 +238,7 @@ def upgrade(
 
 
 @cluster.command("upgrade-level")
-@change_command
+@modifying_command
 def upgrade_level(session: Session) -> None:
     r"""Raise the functional level after an upgrade.
 
@@ -255,7 +255,7 @@ def upgrade_level(session: Session) -> None:
 
 
 @cluster.command()
-@change_command
+@modifying_command
 def stop(session: Session) -> None:
     r"""Stop all nodes of the cluster.
 
@@ -272,7 +272,7 @@ def stop(session: Session) -> None:
 
 @cluster.command()
 @click.option("--yes", is_flag=True, help="Confirm that you want to destroy the cluster. Required.")
-@change_command
+@modifying_command
 def destroy(session: Session, yes: bool) -> None:
     r"""Destroy the cluster permanently.
 

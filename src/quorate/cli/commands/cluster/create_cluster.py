@@ -12,7 +12,14 @@ import click
 
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.prompts import prompt
-from quorate.cli.remote_hosts import SshSettings, echo_step, host_name_of, measure_hosts, ssh_options, validate_hosts
+from quorate.cli.remote_hosts import (
+    SshSettings,
+    collect_validation_data,
+    echo_progress_line,
+    host_name_of,
+    ssh_options,
+    validate_hosts,
+)
 from quorate.cli.session import Session, local_command, parse_pairs, print_problem, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_json
 from quorate.core.authority.timings import PROFILES
@@ -142,7 +149,7 @@ def _create_locally(session: Session, options: SetupOptions) -> None:
         if session.as_json:
             echo_json(to_builtins_with_defaults(progress), err=True)
         elif progress.type == "end" and progress.severity == "info":
-            echo_step(f"{progress.percent:3} %  {progress.phase}: done")
+            echo_progress_line(f"{progress.percent:3} %  {progress.phase}: done")
 
     def with_local_addresses(networks: Mapping[str, str]) -> dict[str, str]:
         """Replace each subnet in `networks` with this machine's address in that subnet, if it has one."""
@@ -195,7 +202,7 @@ def _create_over_ssh(
     ]
     each = [f"--port={name}={port}" for name, port in options.ports.items()]
     try:
-        status = ClusterSetup(options.name, proposal, first, each, run, echo_step).execute()
+        status = ClusterSetup(options.name, proposal, first, each, run, echo_progress_line).execute()
     except SetupStepFailed as failed:
         session.fail([failed.problem], ExitStatus.FAILED)
     if session.as_json:
@@ -219,7 +226,7 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSet
     problems = [error("name_given_twice", option="HOST", name=name) for name in twice]
     if problems := problems + option_problems(options, ()):
         raise Refused(problems)
-    measured = asyncio.run(measure_hosts(hosts, ssh))
+    measured = asyncio.run(collect_validation_data(hosts, ssh))
     found = [one for one in report_problems(build_report(measured, "")) if one.code != "validation_machine_is_node"]
     errors = [one for one in found if one.severity is Severity.ERROR]
     if measured.unreachable or (errors and options.check_addresses):
@@ -231,13 +238,13 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSet
         first, *others = (one for one in found if one.code == code)
         print_problem(first)
         if others:
-            echo_step(f"  ({pluralize(len(others), 'more warning')} of this kind; quorate validate shows all)")
+            echo_progress_line(f"  ({pluralize(len(others), 'more warning')} of this kind; quorate validate shows all)")
     nodes = (node.name + (" (is a node already)" if node.is_node else "") for node in proposal.nodes)
-    echo_step("")
-    echo_step(f"{pluralize(len(proposal.nodes), 'node')}: {', '.join(nodes)}")
+    echo_progress_line("")
+    echo_progress_line(f"{pluralize(len(proposal.nodes), 'node')}: {', '.join(nodes)}")
     for use, networks in (("heartbeats and clients", proposal.networks), ("clients only", proposal.client_networks)):
         for name, address in networks.items() if not proposal.nodes[0].is_node else ():
-            echo_step(f"network {name}: {ipaddress.ip_interface(address).network}, for {use}")
+            echo_progress_line(f"network {name}: {ipaddress.ip_interface(address).network}, for {use}")
     return proposal
 
 

@@ -7,7 +7,7 @@ from typing import cast
 import click
 
 from quorate.cli.property_commands import PropertyCommandGroup
-from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
+from quorate.cli.session import Session, modifying_command, read_only_command, refuse_options, reject_empty
 from quorate.model.base import CorruptData, decode
 from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS, FaultDomainKind
 from quorate.model.problems import Refused, error
@@ -31,7 +31,7 @@ _LOCATION = click.option(
 
 
 @fault_domain.command("list")
-@read_command
+@read_only_command
 def list_domains(session: Session) -> None:
     r"""List all fault domains and their nodes.
 
@@ -55,7 +55,7 @@ def list_domains(session: Session) -> None:
 )
 @_DESCRIPTION
 @_LOCATION
-@change_command
+@modifying_command
 def create(
     session: Session, name: str, parent: str | None, kind: str | None, description: str | None, location: str | None
 ) -> None:
@@ -84,7 +84,7 @@ def create(
 @_DESCRIPTION
 @_LOCATION
 @click.option("--from-file", is_flag=True, help="Replace all fault domains by those in FILE. `-`: standard input.")
-@change_command
+@modifying_command
 def change(session: Session, /, name: str, from_file: bool, **fields: str | None) -> None:
     r"""Move or describe a fault domain, or replace all of them.
 
@@ -111,7 +111,7 @@ def change(session: Session, /, name: str, from_file: bool, **fields: str | None
 
 @fault_domain.command()
 @click.argument("name", metavar="NAME")
-@change_command
+@modifying_command
 def delete(session: Session, name: str) -> None:
     r"""Delete a fault domain that contains nothing.
 

@@ -61,12 +61,12 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
     import asyncio
 
     from quorate.node.setup.force_quorum import force_quorum as force
-    from quorate.node.setup.force_quorum_plan import plan_forcing
+    from quorate.node.setup.force_quorum_plan import build_force_quorum_plan
 
     if not force_quorum:
         raise Refused([error("force_quorum_missing")])
     file_paths = FilePaths.from_environment()
-    plan = plan_forcing(file_paths, without)
+    plan = build_force_quorum_plan(file_paths, without)
     name = plan.identity.cluster_name
     data_at = datetime.fromtimestamp(plan.data_at_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     if not (confirmed and session.as_json):

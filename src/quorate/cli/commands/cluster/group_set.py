@@ -9,7 +9,7 @@ import click
 
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.quantities import QuantityType
-from quorate.cli.session import Session, change_command, read_command, split_names
+from quorate.cli.session import Session, modifying_command, read_only_command, split_names
 from quorate.model.problems import Refused, error, quote_name
 from quorate.schema.group_sets import STARTUP_COUNT_ALL, GroupSetList, GroupSetRequest, GroupSetView
 
@@ -104,7 +104,7 @@ def _request(
 @group_set.command()
 @click.argument("name", metavar="SET")
 @_set_options
-@change_command
+@modifying_command
 def create(session: Session, /, name: str, **settings: object) -> None:
     r"""Create a group set.
 
@@ -120,7 +120,7 @@ def create(session: Session, /, name: str, **settings: object) -> None:
 @group_set.command("set")
 @click.argument("name", metavar="SET")
 @_set_options
-@change_command
+@modifying_command
 def change(session: Session, /, name: str, **settings: object) -> None:
     r"""Change a group set.
 
@@ -135,7 +135,7 @@ def change(session: Session, /, name: str, **settings: object) -> None:
 
 @group_set.command()
 @click.argument("name", metavar="SET")
-@change_command
+@modifying_command
 def delete(session: Session, name: str) -> None:
     r"""Delete a group set, but not its groups.
 
@@ -150,7 +150,7 @@ def delete(session: Session, name: str) -> None:
 
 @group_set.command("list")
 @click.argument("name", metavar="[SET]", required=False)
-@read_command
+@read_only_command
 def list_sets(session: Session, name: str | None) -> None:
     r"""List the group sets.
 

@@ -7,7 +7,14 @@ from typing import get_args
 
 import click
 
-from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty, require_argument
+from quorate.cli.session import (
+    Session,
+    modifying_command,
+    read_only_command,
+    refuse_options,
+    reject_empty,
+    require_argument,
+)
 from quorate.cli.terminal import echo
 from quorate.model.quorum.configuration import QuorumModel
 from quorate.schema.quorum import QuorumRequest, QuorumView, QuorumWhatIfResponse
@@ -21,7 +28,7 @@ def quorum() -> None:
 @quorum.command()
 @click.argument("voters", nargs=-1, metavar="[VOTER]...")
 @click.option("--without", is_flag=True, help="Only check if the cluster would keep its quorum without the VOTERs.")
-@read_command
+@read_only_command
 def show(session: Session, voters: tuple[str, ...], without: bool) -> None:
     r"""Show the voters, and if the cluster survives their loss.
 
@@ -97,7 +104,7 @@ def show(session: Session, voters: tuple[str, ...], without: bool) -> None:
     metavar="NODE",
     help="With node_majority and an even number of voters, this node does not vote. `-`: no such node.",
 )
-@change_command
+@modifying_command
 def set_model(
     session: Session,
     model: str | None,

@@ -10,7 +10,7 @@ import click
 from quorate.cli.commands.cluster.backup import read_valid_backup
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.secret_files import derive_backup_key, passphrase_options
-from quorate.cli.session import Session, parse_pairs, print_problem, read_command
+from quorate.cli.session import Session, parse_pairs, print_problem, read_only_command
 from quorate.cli.terminal import echo
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
@@ -48,7 +48,7 @@ RESTORE_TIMEOUT_S = 600.0
     metavar="TEXT",
     help="Record this reason for the restore. `quorate history list` shows the reason.",
 )
-@read_command
+@read_only_command
 def restore(
     session: Session,
     file: Path,

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from quorate.cli.quantities import QuantityType
-from quorate.cli.session import Session, read_command, reject_empty
+from quorate.cli.session import Session, read_only_command, reject_empty
 from quorate.cli.support_archive import SupportArchive, now_s
 from quorate.cli.terminal import echo, echo_progress
 from quorate.model.problems import Refused, error
@@ -38,7 +38,7 @@ from quorate.model.problems import Refused, error
     show_default=True,
     help="Collect at most this much of compressed logs. The oldest lines are left out first.",
 )
-@read_command
+@read_only_command
 def support_bundle(session: Session, target: str | None, since_s: int, limit_mb: int) -> None:
     r"""Archive the logs, states and settings of all nodes.
 

@@ -13,11 +13,11 @@ from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.secret_files import read_secret, read_text
 from quorate.cli.session import (
     Session,
-    change_command,
     ignore_agent_option,
+    modifying_command,
     parse_pairs,
     print_problem,
-    read_command,
+    read_only_command,
     refuse_options,
     reject_empty,
     require_argument,
@@ -54,7 +54,7 @@ def config() -> None:
 )
 @click.argument("name", metavar="NAME", type=ObjectNameType())
 @click.argument("new_name", metavar="[NEW_NAME]", required=False)
-@change_command
+@modifying_command
 def rename(session: Session, kind: str, name: str, new_name: str | None) -> None:
     r"""Rename the cluster or one of its objects.
 
@@ -89,7 +89,7 @@ def _file_option(function: Callable[..., None]) -> Callable[..., None]:
     help="Export only the objects with this managed_by label.",
 )
 @click.option("--states", is_flag=True, help="Include each group's desired state: online or offline.")
-@read_command
+@read_only_command
 def export(session: Session, managed_by: str, states: bool) -> None:
     r"""Print the configuration as a YAML file that you can edit.
 
@@ -119,7 +119,7 @@ def export(session: Session, managed_by: str, states: bool) -> None:
     "standard input. If NAME is a list, each line is one entry. A resource can be GROUP/RESOURCE.",
 )
 @ignore_agent_option
-@change_command
+@modifying_command
 def apply(session: Session, file: str, secrets: tuple[str, ...], ignore_agent: bool) -> None:
     r"""Apply a configuration file to the cluster.
 
@@ -142,7 +142,7 @@ def apply(session: Session, file: str, secrets: tuple[str, ...], ignore_agent: b
 
 @click.command()
 @_file_option
-@read_command
+@read_only_command
 def diff(session: Session, file: str) -> None:
     r"""Show the differences between the cluster and a configuration file.
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.session import Session, change_command, print_problem, read_command, reject_empty
+from quorate.cli.session import Session, modifying_command, print_problem, read_only_command, reject_empty
 from quorate.cli.terminal import echo, print_page
 from quorate.model.history.changes import ConfigurationDiff, PastChangeView, RevertRequest
 from quorate.model.problems import warning
@@ -39,7 +39,7 @@ def history() -> None:
     metavar="NAME|ID",
     help="Show only changes of the object with this name or ID, also if it is deleted. A group includes its resources.",
 )
-@read_command
+@read_only_command
 def list_changes(session: Session, limit: int, about: str) -> None:
     r"""List past changes of the configuration, newest first.
 
@@ -67,7 +67,7 @@ def _row(change: PastChange) -> tuple[str, ...]:
 
 @history.command("show")
 @click.argument("change", metavar="REVISION|ID")
-@read_command
+@read_only_command
 def show(session: Session, change: str) -> None:
     r"""Show one change with all previous and new values.
 
@@ -110,7 +110,7 @@ def show(session: Session, change: str) -> None:
     metavar="NAME|ID",
     help="Show only differences of the object with this name or ID, for example a group.",
 )
-@read_command
+@read_only_command
 def diff(session: Session, since: str, until: str, about: str) -> None:
     r"""Compare the configuration at two times.
 
@@ -140,7 +140,7 @@ def diff(session: Session, since: str, until: str, about: str) -> None:
     is_flag=True,
     help="Revert the change even if the same fields were changed later. The later changes are lost.",
 )
-@change_command
+@modifying_command
 def revert(session: Session, change: str, force: bool) -> None:
     r"""Revert one change.
 

@@ -8,7 +8,7 @@ import click
 
 from quorate.cli.property_values import parse_properties
 from quorate.cli.resource_settings import property_lookup_for_resource
-from quorate.cli.session import Session, change_command, ignore_agent_option, read_command
+from quorate.cli.session import Session, ignore_agent_option, modifying_command, read_only_command
 from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
 from quorate.model.problems import Refused, error
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue, format_property_value
@@ -29,7 +29,7 @@ from quorate.schema.properties import (
 @click.argument("kind", required=False, type=click.Choice(PROPERTY_SCHEMAS), metavar="[CLASS]")
 @click.argument("name", default="", metavar="[NAME]")
 @click.option("--wsfc", is_flag=True, help="Show plain numbers, and the names of Windows Server Failover Clustering.")
-@read_command
+@read_only_command
 def show(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
     r"""Show the properties of the cluster and its objects.
 
@@ -52,7 +52,7 @@ def show(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
 @click.command("set")
 @click.argument("words", nargs=-1, required=True, metavar="CLASS/NAME PROPERTY=VALUE... ...")
 @ignore_agent_option
-@change_command
+@modifying_command
 def set_several(session: Session, words: tuple[str, ...], ignore_agent: bool) -> None:
     r"""Change properties of several objects together.
 

@@ -8,23 +8,23 @@ from datetime import datetime
 import click
 
 from quorate.cli.database_jobs import (
-    adoption_commands,
-    archive_commits,
-    confirm_adoption,
+    archive_current_wal,
+    authoritative_data_commands,
+    confirm_data_replacement,
     fetch_group_owner,
-    require_adoptable,
+    require_startable_from_node,
     restart_with_restored_data,
     run_job,
 )
 from quorate.cli.prompts import prompt
 from quorate.cli.session import (
     Session,
-    change_command,
-    chosen_flag,
+    modifying_command,
     print_problem,
-    read_command,
+    read_only_command,
     refuse_options,
     reject_empty,
+    selected_exclusive_flag,
 )
 from quorate.cli.terminal import echo, print_page
 from quorate.model.base import replace
@@ -45,7 +45,7 @@ def postgresql() -> None:
 @click.argument("group", metavar="GROUP")
 @click.option("--full", is_flag=True, help="Take a full backup: copy all files, not only those that have changed.")
 @click.option("--list", "lists", is_flag=True, help="List the existing backups instead.")
-@read_command
+@read_only_command
 def backup(session: Session, group: str, full: bool, lists: bool) -> None:
     r"""Take a backup now, or list the backups.
 
@@ -56,7 +56,7 @@ def backup(session: Session, group: str, full: bool, lists: bool) -> None:
       quorate postgresql backup db --full
       quorate postgresql backup --list db
     """
-    chosen_flag(lists=lists, full=full)
+    selected_exclusive_flag(lists=lists, full=full)
     request = DatabaseJobRequest(
         group=group, id=secrets.token_hex(4), action="list" if lists else "backup", is_full=full
     )
@@ -75,7 +75,7 @@ def backup(session: Session, group: str, full: bool, lists: bool) -> None:
 
 @postgresql.command()
 @click.argument("group", metavar="GROUP")
-@read_command
+@read_only_command
 def verify(session: Session, group: str) -> None:
     r"""Prove that the newest backup can be restored.
 
@@ -96,7 +96,7 @@ def verify(session: Session, group: str) -> None:
 @postgresql.command("take-repository")
 @click.argument("group", metavar="GROUP")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@read_command
+@read_only_command
 def take_repository(session: Session, group: str, yes: bool) -> None:
     r"""Make a database the writer of its backup repository.
 
@@ -192,7 +192,7 @@ def _print_recovery_target(target: RestoreTarget, plan: DatabaseJobStatus, archi
     "--directory-only", "folder_only", is_flag=True, help="Only create the new directory. The database keeps its data."
 )
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@change_command
+@modifying_command
 def restore(
     session: Session,
     group: str,
@@ -223,14 +223,14 @@ def restore(
     target = RestoreTarget(time_s=time_s or 0.0, name=name, backup=first, timeline=timeline or 0)
     node = node or fetch_group_owner(session, group)
     if not folder_only:
-        require_adoptable(session, group, node)
+        require_startable_from_node(session, group, node)
     request = DatabaseJobRequest(
         group=group, id=secrets.token_hex(4), action="plan", target=target, will_adopt=not folder_only
     )
     archived = (
         DatabaseJobStatus()
         if session.preview
-        else archive_commits(session, group, is_needed=target.is_newest and not folder_only)
+        else archive_current_wal(session, group, is_needed=target.is_newest and not folder_only)
     )
     job = run_job(session, node, request)
     if not session.as_json:
@@ -259,8 +259,8 @@ def restore(
             if commit_s:
                 echo(f"The {words} is from {_time_text(commit_s)}.")
     if folder_only or not yes:
-        echo(f"To use these data later, run: {adoption_commands(group, node, found.directory)}", err=True)
+        echo(f"To use these data later, run: {authoritative_data_commands(group, node, found.directory)}", err=True)
     if not folder_only:
         if not yes:
-            confirm_adoption(group, node, found.directory)
+            confirm_data_replacement(group, node, found.directory)
         restart_with_restored_data(session, group, node, found.directory)

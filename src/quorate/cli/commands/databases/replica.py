@@ -6,8 +6,8 @@ import secrets
 
 import click
 
-from quorate.cli.database_jobs import ADOPTION_PENDING_MESSAGE, confirm_adoption, run_job
-from quorate.cli.session import Session, change_command, read_command, reject_empty
+from quorate.cli.database_jobs import DATA_SWITCH_PENDING_MESSAGE, confirm_data_replacement, run_job
+from quorate.cli.session import Session, modifying_command, read_only_command, reject_empty
 from quorate.model.resources.database_jobs import DatabaseJobRequest
 from quorate.output.page import Page
 from quorate.output.replicas import replicas_section
@@ -30,7 +30,7 @@ def replica() -> None:
     help="Use the data in this directory. Its path must be that of data_directory, followed by a dot and a word.",
 )
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@change_command
+@modifying_command
 def adopt(session: Session, group: str, node: str, directory: str, yes: bool) -> None:
     r"""Adopt the data on one node as the primary's.
 
@@ -52,16 +52,16 @@ def adopt(session: Session, group: str, node: str, directory: str, yes: bool) ->
     if session.preview:
         session.finish(preview, "data adopted")
     if not yes and found is not None:
-        confirm_adoption(group, node, found.directory)
+        confirm_data_replacement(group, node, found.directory)
     session.wait_s = session.timeout_s
     session.finish(
-        session.change("POST", "groups", group, "adopt", body=body), "data adopted", failed=ADOPTION_PENDING_MESSAGE
+        session.change("POST", "groups", group, "adopt", body=body), "data adopted", failed=DATA_SWITCH_PENDING_MESSAGE
     )
 
 
 @replica.command("list")
 @click.argument("name", metavar="GROUP")
-@read_command
+@read_only_command
 def list_replicas(session: Session, name: str) -> None:
     r"""List the replicas of a database, with their state and their lag.
 
@@ -79,7 +79,7 @@ def list_replicas(session: Session, name: str) -> None:
 @click.option(
     "--node", default="", callback=reject_empty, metavar="NODE", help="Restart only the replica on this node."
 )
-@change_command
+@modifying_command
 def restart(session: Session, name: str, node: str) -> None:
     r"""Do a rolling restart of the replicas, then a switchover.
 
@@ -103,7 +103,7 @@ def restart(session: Session, name: str, node: str) -> None:
 @replica.command()
 @click.argument("name", metavar="GROUP")
 @click.option("--node", required=True, callback=reject_empty, metavar="NODE", help="The node whose data are replaced.")
-@change_command
+@modifying_command
 def rebuild(session: Session, name: str, node: str) -> None:
     r"""Rebuild a replica with a base backup or full resync.
 

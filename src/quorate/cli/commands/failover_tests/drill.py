@@ -7,7 +7,7 @@ from typing import NoReturn
 
 import click
 
-from quorate.cli.session import Session, change_command, read_command
+from quorate.cli.session import Session, modifying_command, read_only_command
 from quorate.client.errors import ChangeFailed, NotFinished
 from quorate.output.page import Page, Section, Table
 from quorate.output.times import format_utc_time
@@ -25,7 +25,7 @@ def drill() -> None:
 
 @drill.command()
 @click.argument("node", metavar="NODE")
-@change_command
+@modifying_command
 def drain(session: Session, node: str) -> None:
     r"""Move all groups away from a node, as for maintenance.
 
@@ -40,7 +40,7 @@ def drain(session: Session, node: str) -> None:
 
 @drill.command()
 @click.argument("resource", metavar="RESOURCE")
-@change_command
+@modifying_command
 def crash(session: Session, resource: str) -> None:
     r"""Kill the processes of a resource.
 
@@ -55,7 +55,7 @@ def crash(session: Session, resource: str) -> None:
 
 @drill.command()
 @click.argument("node", metavar="NODE")
-@change_command
+@modifying_command
 def kill(session: Session, node: str) -> None:
     r"""Kill all processes of a node.
 
@@ -70,7 +70,7 @@ def kill(session: Session, node: str) -> None:
 
 @drill.command()
 @click.argument("node", metavar="NODE")
-@change_command
+@modifying_command
 def isolate(session: Session, node: str) -> None:
     r"""Partition a node from the others for some seconds.
 
@@ -86,7 +86,7 @@ def isolate(session: Session, node: str) -> None:
 
 @drill.command()
 @click.argument("drill_id", metavar="ID")
-@change_command
+@modifying_command
 def stop(session: Session, drill_id: str) -> None:
     r"""Stop a running drill, and undo it.
 
@@ -98,7 +98,7 @@ def stop(session: Session, drill_id: str) -> None:
 
 
 @drill.command("list")
-@read_command
+@read_only_command
 def list_drills(session: Session) -> None:
     r"""List the last drills and their results.
 

@@ -17,7 +17,7 @@ from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.loopback import WEAK_ISOLATION_WARNING, limitations
 from quorate.lab.plan import (
     NETWORKS,
-    QUORUM_MODES,
+    QUORUM_STORAGE_CHOICES,
     STORAGE_NETWORKS,
     TIMING_PROFILES,
     LabError,
@@ -26,7 +26,7 @@ from quorate.lab.plan import (
     parse_networks,
 )
 from quorate.lab.privileges import can_use_namespaces
-from quorate.lab.qemu import DEFAULT_SLOWDOWN
+from quorate.lab.qemu import DEFAULT_CLOCK_SLOWDOWN
 from quorate.model.text.formatting import pluralize
 
 F = TypeVar("F", bound=Callable[..., object])
@@ -58,7 +58,7 @@ def lab() -> None:
 )
 @click.option(
     "--quorum",
-    type=click.Choice(QUORUM_MODES),
+    type=click.Choice(QUORUM_STORAGE_CHOICES),
     default=None,
     help="Also add a shared directory that has a vote (directory), or a light witness (share, only with two "
     "nodes). Default: only the nodes vote.",
@@ -93,7 +93,7 @@ def lab() -> None:
     type=click.IntRange(1, 100),
     metavar="FACTOR",
     help="Emulate the virtual machines, and let their clocks run up to FACTOR times more slowly. "
-    f"Default: use KVM if it works, and otherwise {DEFAULT_SLOWDOWN}. Implies --vm.",
+    f"Default: use KVM if it works, and otherwise {DEFAULT_CLOCK_SLOWDOWN}. Implies --vm.",
 )
 @_name_option
 def up(

@@ -11,7 +11,7 @@ from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret_files, secret_file_option
-from quorate.cli.session import Session, change_command, read_command, refuse_options, reject_empty
+from quorate.cli.session import Session, modifying_command, read_only_command, refuse_options, reject_empty
 from quorate.model.problems import Refused, error
 from quorate.schema.alerts import (
     AlertList,
@@ -100,7 +100,7 @@ def _dash_to_empty(value: str | None) -> str | None:
     help="Run this program on the node that sends the alert. Needs --user.",
 )
 @_receiver_options
-@change_command
+@modifying_command
 def create(
     session: Session,
     name: str,
@@ -159,7 +159,7 @@ def create(
     "--secret-file url=FILE.",
 )
 @_receiver_options
-@change_command
+@modifying_command
 def change(
     session: Session,
     name: str,
@@ -198,7 +198,7 @@ def change(
 
 @alert.command()
 @click.argument("name", metavar="RECEIVER")
-@change_command
+@modifying_command
 def delete(session: Session, name: str) -> None:
     r"""Delete an alert receiver.
 
@@ -212,7 +212,7 @@ def delete(session: Session, name: str) -> None:
 @alert.command("list")
 @click.argument("name", metavar="[RECEIVER]", required=False)
 @click.option("--history", is_flag=True, help="List the last 100 alerts instead, and who was notified.")
-@read_command
+@read_only_command
 def list_receivers(session: Session, name: str | None, history: bool) -> None:
     r"""List the alert receivers, or the alerts that were sent.
 
@@ -235,7 +235,7 @@ def list_receivers(session: Session, name: str | None, history: bool) -> None:
 
 @alert.command("test")
 @click.argument("name", metavar="RECEIVER")
-@read_command
+@read_only_command
 def check(session: Session, name: str) -> None:
     r"""Send a test alert.
 

@@ -7,7 +7,7 @@ from typing import Final
 
 import click
 
-from quorate.cli.session import Session, read_command, refuse_options, reject_empty
+from quorate.cli.session import Session, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_json
 from quorate.model.base import to_builtins_with_defaults
 from quorate.output.views import event_lines
@@ -29,7 +29,7 @@ IDLE_TIMEOUT_S: Final = 1.0
 @click.option(
     "--after", default="", callback=reject_empty, metavar="ID", help="Begin after this event. `--json` shows the IDs."
 )
-@read_command
+@read_only_command
 def events(session: Session, follow: bool, limit: int | None, after: str) -> None:
     r"""Print the recent events of the cluster, or follow them.
 

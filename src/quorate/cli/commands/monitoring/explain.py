@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from quorate.cli.completion import ObjectNameType
-from quorate.cli.session import Session, read_command, require_argument
+from quorate.cli.session import Session, read_only_command, require_argument
 from quorate.model.base import Value, replace
 from quorate.model.problems import Refused, error, quote_name
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
@@ -14,7 +14,7 @@ from quorate.schema.explanations import GroupExplanation, NodeExplanation, Resou
 @click.command()
 @click.argument("kind", metavar="[group|node|resource]", type=ObjectNameType("groups"), required=False)
 @click.argument("name", metavar="NAME", type=ObjectNameType(), required=False)
-@read_command
+@read_only_command
 def explain(session: Session, kind: str | None, name: str | None) -> None:
     r"""Explain the state of a group, node or resource.
 

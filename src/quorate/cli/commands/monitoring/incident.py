@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.session import Session, change_command, read_command, reject_empty
+from quorate.cli.session import Session, modifying_command, read_only_command, reject_empty
 from quorate.schema.incidents import IncidentList, IncidentView, NewIncidentNote
 
 
@@ -20,7 +20,7 @@ def incident() -> None:
 @click.option(
     "--limit", type=click.IntRange(1, 10_000), metavar="N", help="Show only the newest N incidents. Default: all."
 )
-@read_command
+@read_only_command
 def list_incidents(session: Session, group: str, limit: int | None) -> None:
     r"""List past failures that moved groups, newest first.
 
@@ -36,7 +36,7 @@ def list_incidents(session: Session, group: str, limit: int | None) -> None:
 
 @incident.command("show")
 @click.argument("incident_id", metavar="[ID]", default="last")
-@read_command
+@read_only_command
 def show(session: Session, incident_id: str) -> None:
     r"""Explain a past failure that moved groups.
 
@@ -53,7 +53,7 @@ def show(session: Session, incident_id: str) -> None:
 @incident.command("note")
 @click.argument("incident_id", metavar="ID")
 @click.argument("text", metavar="TEXT")
-@change_command
+@modifying_command
 def note(session: Session, incident_id: str, text: str) -> None:
     r"""Add a note to an incident.
 

@@ -9,7 +9,7 @@ from typing import Final
 import click
 
 from quorate.cli.completion import ObjectNameType
-from quorate.cli.session import DAEMON_RESTART_TIMEOUT_S, Session, print_problem, read_command, refuse_options
+from quorate.cli.session import DAEMON_RESTART_TIMEOUT_S, Session, print_problem, read_only_command, refuse_options
 from quorate.cli.terminal import echo, echo_json
 from quorate.model.base import replace, to_builtins_with_defaults
 from quorate.model.problems import Refused, warning
@@ -33,7 +33,7 @@ MAX_LOG_LINES: Final = 1000
     help="Show the last N lines. Default: 30.",
 )
 @click.option("--runs", is_flag=True, help="List the last runs of a scheduled job instead, newest first.")
-@read_command
+@read_only_command
 def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> None:
     r"""Show the logs of a service or resource, from all nodes.
 

@@ -7,7 +7,7 @@ import sys
 import click
 
 from quorate.cli.failures import classify_exception
-from quorate.cli.session import Session, read_command, refuse_options
+from quorate.cli.session import Session, read_only_command, refuse_options
 from quorate.cli.terminal import echo
 from quorate.model.problems import Severity
 from quorate.output.views import status_page
@@ -22,7 +22,7 @@ from quorate.schema.objects import ClusterStatus
     "plugin of Nagios does.",
 )
 @click.option("-v", "--verbose", is_flag=True, help="Also show the epoch, the revision and the network metrics.")
-@read_command
+@read_only_command
 def status(session: Session, check: bool, verbose: bool) -> None:
     r"""Show the problems, nodes and groups of the cluster.
 

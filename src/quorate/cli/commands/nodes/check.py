@@ -9,7 +9,7 @@ import click
 
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.quantities import QuantityType
-from quorate.cli.session import Session, change_command, read_command, reject_empty
+from quorate.cli.session import Session, modifying_command, read_only_command, reject_empty
 from quorate.schema.checks import CheckChange, CheckList, CheckView, NewCheck
 
 
@@ -49,7 +49,7 @@ def _check_options(function: Callable[..., None]) -> Callable[..., None]:
 @click.argument("name")
 @click.argument("targets", metavar="TARGET...", nargs=-1, required=True)
 @_check_options
-@change_command
+@modifying_command
 def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: ANN401 - click has checked them
     r"""Create a check. One target that succeeds is enough.
 
@@ -83,7 +83,7 @@ def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: AN
     help="New target of the check. Can be repeated.",
 )
 @_check_options
-@change_command
+@modifying_command
 def change(session: Session, /, name: str, targets: tuple[str, ...], **settings: Any) -> None:  # noqa: ANN401 - the same
     r"""Change a check. New targets replace all previous ones.
 
@@ -97,7 +97,7 @@ def change(session: Session, /, name: str, targets: tuple[str, ...], **settings:
 
 @check.command()
 @click.argument("name", metavar="CHECK")
-@change_command
+@modifying_command
 def delete(session: Session, name: str) -> None:
     r"""Delete a check that no group needs.
 
@@ -110,7 +110,7 @@ def delete(session: Session, name: str) -> None:
 
 @check.command("list")
 @click.argument("name", metavar="[CHECK]", required=False)
-@read_command
+@read_only_command
 def list_checks(session: Session, name: str | None) -> None:
     r"""List the checks, and the nodes on which they pass or fail.
 

@@ -11,7 +11,7 @@ from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret_files, secret_file_option
-from quorate.cli.session import Session, change_command, parse_pairs, read_command, reject_empty
+from quorate.cli.session import Session, modifying_command, parse_pairs, read_only_command, reject_empty
 from quorate.model.problems import Refused, error
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.schema.fencing import FenceDeviceChange, FenceDeviceList, FenceDeviceView, FenceTestResult, NewFenceDevice
@@ -27,7 +27,7 @@ def fence() -> None:
 
 @fence.command("list")
 @click.argument("name", metavar="[DEVICE]", required=False)
-@read_command
+@read_only_command
 def list_devices(session: Session, name: str | None) -> None:
     r"""List the fence devices, and the nodes that have none.
 
@@ -104,7 +104,7 @@ def list_devices(session: Session, name: str | None) -> None:
     show_default=True,
     help="Timeout of one call of the fence agent.",
 )
-@change_command
+@modifying_command
 def create(
     session: Session,
     name: str,
@@ -173,7 +173,7 @@ def create(
 @click.option(
     "--call-timeout", "call_timeout_s", type=QuantityType("s"), help="Timeout of one call of the fence agent."
 )
-@change_command
+@modifying_command
 def set_parameters(
     session: Session,
     name: str,
@@ -211,7 +211,7 @@ def set_parameters(
 
 @fence.command()
 @click.argument("name", metavar="DEVICE")
-@change_command
+@modifying_command
 def delete(session: Session, name: str) -> None:
     r"""Delete a fence device.
 
@@ -226,7 +226,7 @@ def delete(session: Session, name: str) -> None:
 
 @fence.command("test")
 @click.argument("name", metavar="DEVICE")
-@read_command
+@read_only_command
 def check(session: Session, name: str) -> None:
     r"""Test a fence device without fencing a node.
 

@@ -6,7 +6,7 @@ import click
 
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
-from quorate.cli.session import Session, change_command, chosen_flag, read_command, refuse_options
+from quorate.cli.session import Session, modifying_command, read_only_command, refuse_options, selected_exclusive_flag
 from quorate.model.cluster.topology import NETWORK_ROLES
 from quorate.schema.networks import HeartbeatPathMatrix
 from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, NetworkView
@@ -21,7 +21,7 @@ def network() -> None:
 @click.argument("name", metavar="[NETWORK]", required=False)
 @click.option("--interfaces", is_flag=True, help="List the network interfaces of all nodes, or show the named one.")
 @click.option("--matrix", is_flag=True, help="Show the heartbeats between all nodes, with round-trip times and losses.")
-@read_command
+@read_only_command
 def list_networks(session: Session, name: str | None, interfaces: bool, matrix: bool) -> None:
     r"""List the networks or interfaces with their states.
 
@@ -34,7 +34,7 @@ def list_networks(session: Session, name: str | None, interfaces: bool, matrix: 
       quorate network list --interfaces "node1 - eth0"
       quorate network list --matrix
     """
-    if chosen_flag(interfaces=interfaces, matrix=matrix) == "matrix":
+    if selected_exclusive_flag(interfaces=interfaces, matrix=matrix) == "matrix":
         refuse_options("with --matrix", "name")
         session.show(session.fetch(HeartbeatPathMatrix, "paths"))
     elif name is None:
@@ -79,7 +79,7 @@ def list_networks(session: Session, name: str | None, interfaces: bool, matrix: 
     help="Set a property of the network by its name, for example role=cluster. `NAME=` restores the default.",
 )
 @click.option("--interface", is_flag=True, help="Change the named network interface. It has only a description.")
-@change_command
+@modifying_command
 def set_network(
     session: Session, /, name: str, interface: bool, properties: tuple[str, ...], **common: str | None
 ) -> None:

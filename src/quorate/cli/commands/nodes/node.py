@@ -13,8 +13,8 @@ from quorate.cli.property_values import change_properties
 from quorate.cli.session import (
     DAEMON_RESTART_TIMEOUT_S,
     Session,
-    change_command,
-    read_command,
+    modifying_command,
+    read_only_command,
     refuse_options,
     reject_empty,
 )
@@ -37,7 +37,7 @@ for _command in (join, run, renew_certificate, state, cleanup, of_node):
 
 
 @node.command("list")
-@read_command
+@read_only_command
 def list_nodes(session: Session) -> None:
     r"""List all nodes with their states.
 
@@ -51,7 +51,7 @@ def list_nodes(session: Session) -> None:
 @node.command()
 @click.argument("name", metavar="NODE")
 @click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
-@read_command
+@read_only_command
 def show(session: Session, name: str, with_defaults: bool) -> None:
     r"""Show one node: its state, vote, groups and addresses.
 
@@ -64,7 +64,7 @@ def show(session: Session, name: str, with_defaults: bool) -> None:
 
 @node.command()
 @click.argument("name", metavar="NODE")
-@change_command
+@modifying_command
 def pause(session: Session, name: str) -> None:
     r"""Pause (cordon) a node, so that it takes no new groups.
 
@@ -90,7 +90,7 @@ def pause(session: Session, name: str) -> None:
 @click.option(
     "--from-quarantine", is_flag=True, help="Only clear the node's quarantine and failure count, so that it can rejoin."
 )
-@change_command
+@modifying_command
 def resume(session: Session, name: str, failback: str, from_quarantine: bool) -> None:
     r"""Resume a paused, drained or quarantined node.
 
@@ -121,7 +121,7 @@ def resume(session: Session, name: str, failback: str, from_quarantine: bool) ->
     help="Move all groups to this node. By default, and if this node cannot take a group, the cluster chooses the "
     "best node.",
 )
-@change_command
+@modifying_command
 def drain(session: Session, name: str, target: str) -> None:
     r"""Pause a node and move all its groups away.
 
@@ -138,7 +138,7 @@ def drain(session: Session, name: str, target: str) -> None:
 
 @node.command()
 @click.argument("name", metavar="NODE")
-@change_command
+@modifying_command
 def stop(session: Session, name: str) -> None:
     r"""Stop a node after its groups have moved away.
 
@@ -159,7 +159,7 @@ def stop(session: Session, name: str) -> None:
 
 @node.command()
 @click.argument("name", metavar="[NODE]", required=False)
-@change_command
+@modifying_command
 def upgrade(session: Session, name: str | None) -> None:
     r"""Upgrade a node in place, while its groups keep running.
 
@@ -177,7 +177,7 @@ def upgrade(session: Session, name: str | None) -> None:
 
 @node.command()
 @click.argument("name", metavar="NODE")
-@change_command
+@modifying_command
 def restart(session: Session, name: str) -> None:
     r"""Restart a node after its groups have moved away.
 
@@ -200,7 +200,7 @@ def restart(session: Session, name: str) -> None:
 @click.option(
     "--force", is_flag=True, help="Evict the node even if no other node can take its groups. These groups go offline."
 )
-@change_command
+@modifying_command
 def evict(session: Session, name: str, force: bool) -> None:
     r"""Remove a node from the cluster permanently.
 
@@ -224,7 +224,7 @@ def evict(session: Session, name: str, force: bool) -> None:
 @node.command("set")
 @click.argument("name", metavar="NODE")
 @click.argument("properties", nargs=-1, required=True, metavar="NAME=VALUE...")
-@change_command
+@modifying_command
 def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> None:
     r"""Set properties of a node.
 
@@ -241,7 +241,7 @@ def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> 
 @node.command("rebuild-member")
 @click.argument("name", metavar="NODE")
 @click.option("--force", is_flag=True, help="Rebuild the node's etcd member even if it is not corrupt.")
-@change_command
+@modifying_command
 def rebuild_member(session: Session, name: str, force: bool) -> None:
     r"""Rebuild the etcd member of a node.
 
@@ -260,7 +260,7 @@ def rebuild_member(session: Session, name: str, force: bool) -> None:
 @node.command()
 @click.argument("name", metavar="NODE")
 @click.option("--yes", is_flag=True, help="Do not ask for the name of the node as a confirmation.")
-@change_command
+@modifying_command
 def fence(session: Session, name: str, yes: bool) -> None:
     r"""Fence a node: power it off with its fence device.
 
@@ -288,7 +288,7 @@ def fence(session: Session, name: str, yes: bool) -> None:
 @node.command("confirm-off")
 @click.argument("name", metavar="NODE")
 @click.option("--yes", is_flag=True, help="Do not ask for the name of the node as a confirmation.")
-@change_command
+@modifying_command
 def confirm_off(session: Session, name: str, yes: bool) -> None:
     r"""Confirm that an unreachable node is powered off.
 

@@ -16,14 +16,14 @@ import click
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.remote_hosts import (
     SshSettings,
-    echo_step,
-    measure_hosts,
-    responder_arguments,
+    collect_validation_data,
+    echo_progress_line,
     ssh_options,
     storage_options,
     validate_hosts,
+    validation_responder_args,
 )
-from quorate.cli.session import Session, read_command, refuse_options, reject_empty
+from quorate.cli.session import Session, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_file_content
 from quorate.client.endpoints import find_endpoints
 from quorate.client.errors import NoConnection
@@ -83,7 +83,7 @@ DEFAULT_RENDEZVOUS_PORT: Final = 7404
 )
 @click.option("--html", metavar="FILE", callback=reject_empty, help="Also write the report as an HTML file.")
 @click.option("--answer", is_flag=True, hidden=True, help="Take part in a validation that another machine has begun.")
-@read_command
+@read_only_command
 def validate(
     session: Session,
     hosts: tuple[str, ...],
@@ -140,7 +140,7 @@ def validate(
         report = build_report(asyncio.run(_wait_for(wait_for, storage, cluster, reserve=reserve)), now)
     elif hosts or this_machine or not _has_endpoints(session.endpoint):
         report = build_report(
-            asyncio.run(measure_hosts(hosts, SshSettings(ssh, sudo), storage, cluster, reserve=reserve)), now
+            asyncio.run(collect_validation_data(hosts, SshSettings(ssh, sudo), storage, cluster, reserve=reserve)), now
         )
     else:
         refuse_options("in a running cluster", "storage")
@@ -218,15 +218,19 @@ async def _wait_for(
         count,
         own_name,
         [(address, port) for address in reachable_addresses()],
-        lambda word: echo_step(f"on {where}, run: {shlex.join(('quorate', 'validate', '--meet', word, *paths))}"),
+        lambda word: echo_progress_line(
+            f"on {where}, run: {shlex.join(('quorate', 'validate', '--meet', word, *paths))}"
+        ),
     )
     openings = {name: _ready(conversation) for name, conversation in others.items()}
     if cluster is None:
         openings = {
-            own_name: open_command_session(python_module_argv("quorate", *responder_arguments(storage))),
+            own_name: open_command_session(python_module_argv("quorate", *validation_responder_args(storage))),
             **openings,
         }
-    return await measure_machines(openings, settings, echo_step, storage=storage, reserves=reserve, cluster=cluster)
+    return await measure_machines(
+        openings, settings, echo_progress_line, storage=storage, reserves=reserve, cluster=cluster
+    )
 
 
 async def _ready(conversation: ValidationSession) -> ValidationSession:

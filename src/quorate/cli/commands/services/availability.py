@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.session import Session, read_command, reject_empty
+from quorate.cli.session import Session, read_only_command, reject_empty
 from quorate.output.availability import availability_page
 from quorate.schema.availability import AvailabilityList
 
@@ -17,7 +17,7 @@ from quorate.schema.availability import AvailabilityList
     metavar="YEAR-MONTH",
     help="Show this month. Default: the current month.",
 )
-@read_command
+@read_only_command
 def availability(session: Session, month: str) -> None:
     r"""Show each group's uptime in a month.
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.session import Session, change_command, chosen_flag, refuse_options, require_argument
+from quorate.cli.session import Session, modifying_command, refuse_options, require_argument, selected_exclusive_flag
 from quorate.cli.terminal import print_page
 from quorate.output.page import Page, Section, Table
 from quorate.schema.resources import CheckpointList, NewCheckpoint
@@ -16,7 +16,7 @@ from quorate.schema.resources import CheckpointList, NewCheckpoint
 @click.option("--add", is_flag=True, help="Replicate the file or directory PATH with the resource.")
 @click.option("--remove", is_flag=True, help="Stop replicating PATH, and delete its saved copy. The node keeps PATH.")
 @click.option("--secret", is_flag=True, help="With --add: encrypt the saved files. Only the nodes can decrypt them.")
-@change_command
+@modifying_command
 def checkpoints(session: Session, resource: str, path: str | None, add: bool, remove: bool, secret: bool) -> None:
     r"""List, add or remove the replicated files of a resource.
 
@@ -31,7 +31,7 @@ def checkpoints(session: Session, resource: str, path: str | None, add: bool, re
       quorate resource checkpoints site
       quorate resource checkpoints --add site /srv/site/state
     """
-    if chosen_flag(add=add, remove=remove) == "add":
+    if selected_exclusive_flag(add=add, remove=remove) == "add":
         body = NewCheckpoint(path=require_argument(path, "PATH"), secret=secret)
         session.finish(session.change("POST", "resources", resource, "checkpoints", body=body), "checkpoint added")
     refuse_options("without --add", "secret")

@@ -10,12 +10,12 @@ import click
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.session import (
     Session,
-    change_command,
-    chosen_flag,
+    modifying_command,
     print_problem,
-    read_command,
+    read_only_command,
     refuse_options,
     require_argument,
+    selected_exclusive_flag,
 )
 from quorate.cli.terminal import echo, echo_file_content
 from quorate.output.dependency_graph import dependency_graph
@@ -33,7 +33,7 @@ from quorate.schema.dependencies import (
 @click.argument("name", metavar="RESOURCE")
 @click.argument("provider", metavar="PROVIDER")
 @click.option("--remove", is_flag=True, help="Remove this dependency instead.")
-@change_command
+@modifying_command
 def depends_on(session: Session, name: str, provider: str, remove: bool) -> None:
     r"""Add or remove one dependency of a resource.
 
@@ -57,7 +57,7 @@ def depends_on(session: Session, name: str, provider: str, remove: bool) -> None
 @click.option("--dot", is_flag=True, help="Print a Graphviz graph (DOT) of all connected resources.")
 @click.option("--impact", is_flag=True, help="Show what goes offline with the resource, and what stays online.")
 @click.option("--check", is_flag=True, help="Check if RESOURCE could depend on PROVIDER. If not, the exit status is 2.")
-@read_command
+@read_only_command
 def dependencies(
     session: Session, name: str, provider: str | None, group: bool, dot: bool, impact: bool, check: bool
 ) -> None:
@@ -72,7 +72,7 @@ def dependencies(
       quorate resource dependencies --impact addr
       quorate resource dependencies --check site addr
     """
-    chosen_flag(check=check, impact=impact, group=group, dot=dot and not group)
+    selected_exclusive_flag(check=check, impact=impact, group=group, dot=dot and not group)
     if check:
         _check(session, name, require_argument(provider, "PROVIDER"))
     refuse_options("without --check", "provider")

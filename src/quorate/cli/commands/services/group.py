@@ -9,9 +9,9 @@ from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties, parse_properties
 from quorate.cli.session import (
     Session,
-    change_command,
     ignore_locked_option,
-    read_command,
+    modifying_command,
+    read_only_command,
     refuse_options,
     reject_empty,
     split_names,
@@ -59,7 +59,7 @@ def group() -> None:
     callback=reject_empty,
     help="Clone the group: run this many instances, or one on every node. Default: 1.",
 )
-@change_command
+@modifying_command
 def create(
     session: Session,
     name: str,
@@ -92,7 +92,7 @@ def create(
 @group.command("set")
 @click.argument("name", metavar="GROUP")
 @click.argument("properties", nargs=-1, required=True, metavar="NAME=VALUE...")
-@change_command
+@modifying_command
 def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> None:
     r"""Set properties of a group.
 
@@ -124,7 +124,7 @@ def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> 
     "This applies only once.",
 )
 @ignore_locked_option
-@change_command
+@modifying_command
 def start(session: Session, name: str, now: bool, to: str, accept_loss: bool, ignore_locked: bool) -> None:
     r"""Start a group, and keep it online.
 
@@ -149,7 +149,7 @@ def start(session: Session, name: str, now: bool, to: str, accept_loss: bool, ig
 @click.argument("name", metavar="GROUP")
 @ignore_locked_option
 @click.option("--force", is_flag=True, help="Stop all instances of a cloned group, even if other groups need them.")
-@change_command
+@modifying_command
 def stop(session: Session, name: str, ignore_locked: bool, force: bool) -> None:
     r"""Stop a group, and keep it offline.
 
@@ -169,7 +169,7 @@ def stop(session: Session, name: str, ignore_locked: bool, force: bool) -> None:
 @group.command()
 @click.argument("name", metavar="GROUP")
 @ignore_locked_option
-@change_command
+@modifying_command
 def restart(session: Session, name: str, ignore_locked: bool) -> None:
     r"""Restart a group on its node.
 
@@ -206,7 +206,7 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
 )
 @click.option("--cancel", is_flag=True, help="Cancel the group's move. If it has begun, the group moves back.")
 @ignore_locked_option
-@change_command
+@modifying_command
 def move(
     session: Session, name: str, to: str, return_on_error: bool, queue: bool, cancel: bool, ignore_locked: bool
 ) -> None:
@@ -235,7 +235,7 @@ def move(
 @group.command("depends-on")
 @click.argument("name", metavar="GROUP")
 @click.argument("expression", default="", metavar="[EXPRESSION]")
-@change_command
+@modifying_command
 def depends_on(session: Session, name: str, expression: str) -> None:
     r"""Set which groups must be online before a group starts.
 
@@ -263,7 +263,7 @@ group.add_command(of_group)
 @click.option("--stop", "stops", is_flag=True, help="Stop the group, then delete it with its resources. Needs --yes.")
 @click.option("--yes", is_flag=True, help="Confirm --stop.")
 @ignore_locked_option
-@change_command
+@modifying_command
 def delete(session: Session, name: str, force: bool, stops: bool, yes: bool, ignore_locked: bool) -> None:
     r"""Delete a group.
 
@@ -286,7 +286,7 @@ def delete(session: Session, name: str, force: bool, stops: bool, yes: bool, ign
 
 @group.command("list")
 @click.argument("text", default="", metavar="[TEXT]")
-@read_command
+@read_only_command
 def list_groups(session: Session, text: str) -> None:
     r"""List all groups with their states and nodes.
 
@@ -303,7 +303,7 @@ def list_groups(session: Session, text: str) -> None:
 @group.command()
 @click.argument("name", metavar="GROUP")
 @click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
-@read_command
+@read_only_command
 def show(session: Session, name: str, with_defaults: bool) -> None:
     r"""Show one group with its resources.
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from quorate.cli.property_commands import PropertyCommandGroup
-from quorate.cli.session import Session, change_command, ignore_locked_option, read_command
+from quorate.cli.session import Session, ignore_locked_option, modifying_command, read_only_command
 from quorate.schema.objects import ResourceList, ResourceView
 from quorate.schema.resources import MoveResourceRequest
 
@@ -33,7 +33,7 @@ def resource() -> None:
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
 @ignore_locked_option
-@change_command
+@modifying_command
 def start(session: Session, name: str, ignore_locked: bool) -> None:
     r"""Start a resource, and keep it online.
 
@@ -53,7 +53,7 @@ def start(session: Session, name: str, ignore_locked: bool) -> None:
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
 @ignore_locked_option
-@change_command
+@modifying_command
 def stop(session: Session, name: str, ignore_locked: bool) -> None:
     r"""Stop a resource, and keep it offline.
 
@@ -71,7 +71,7 @@ def stop(session: Session, name: str, ignore_locked: bool) -> None:
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
 @ignore_locked_option
-@change_command
+@modifying_command
 def restart(session: Session, name: str, ignore_locked: bool) -> None:
     r"""Restart a resource on its node.
 
@@ -88,7 +88,7 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
 
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
-@change_command
+@modifying_command
 def fail(session: Session, name: str) -> None:
     r"""Treat a resource as failed, to test a failover.
 
@@ -109,7 +109,7 @@ def fail(session: Session, name: str) -> None:
     is_flag=True,
     help="Delete the resource even if other resources depend on it. These resources lose this dependency.",
 )
-@change_command
+@modifying_command
 def delete(session: Session, name: str, force: bool) -> None:
     r"""Delete a resource that is offline.
 
@@ -126,7 +126,7 @@ def delete(session: Session, name: str, force: bool) -> None:
 @resource.command("move-to-group")
 @click.argument("name", metavar="RESOURCE")
 @click.argument("group", metavar="GROUP")
-@change_command
+@modifying_command
 def move_to_group(session: Session, name: str, group: str) -> None:
     r"""Move a resource to another group.
 
@@ -143,7 +143,7 @@ def move_to_group(session: Session, name: str, group: str) -> None:
 
 @resource.command("list")
 @click.argument("text", default="", metavar="[TEXT]")
-@read_command
+@read_only_command
 def list_resources(session: Session, text: str) -> None:
     r"""List all resources with their states and nodes.
 
@@ -160,7 +160,7 @@ def list_resources(session: Session, text: str) -> None:
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
 @click.option("--all", "with_defaults", is_flag=True, help="Also show the properties that have their default values.")
-@read_command
+@read_only_command
 def show(session: Session, name: str, with_defaults: bool) -> None:
     r"""Show one resource with its properties.
 

@@ -18,7 +18,7 @@ from quorate.cli.resource_settings import (
     property_lookup_for_type,
 )
 from quorate.cli.secret_files import secret_file_option
-from quorate.cli.session import Session, change_command, ignore_agent_option, parse_pairs, reject_empty, split_names
+from quorate.cli.session import Session, ignore_agent_option, modifying_command, parse_pairs, reject_empty, split_names
 from quorate.model.problems import Problem
 from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
@@ -70,7 +70,7 @@ from quorate.schema.resources import CopyRequest, NewResource, ResourceChange
 )
 @ignore_agent_option
 @common_property_options
-@change_command
+@modifying_command
 def create(
     session: Session,
     /,
@@ -150,7 +150,7 @@ def create(
 )
 @ignore_agent_option
 @common_property_options
-@change_command
+@modifying_command
 def set_properties(
     session: Session,
     /,
@@ -237,7 +237,7 @@ def set_properties(
     metavar="NAME=VALUE",
     help="Set a property of the copy to another value than in the original. Repeat the option for more properties.",
 )
-@change_command
+@modifying_command
 def copy(
     session: Session,
     name: str,

@@ -12,7 +12,7 @@ from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import parse_properties, read_secret_properties
 from quorate.cli.secret_files import secret_file_option
-from quorate.cli.session import Session, change_command, local_command, read_command, reject_empty
+from quorate.cli.session import Session, local_command, modifying_command, read_only_command, reject_empty
 from quorate.cli.terminal import echo
 from quorate.model.problems import Refused, error, quote_name
 from quorate.model.resources.resource_type import resolve_properties
@@ -26,7 +26,7 @@ def resource_type() -> None:
 
 @resource_type.command("list")
 @click.argument("text", default="", metavar="[TEXT]")
-@read_command
+@read_only_command
 def list_types(session: Session, text: str) -> None:
     r"""List the resource types of the responding node.
 
@@ -41,7 +41,7 @@ def list_types(session: Session, text: str) -> None:
 
 @resource_type.command("show")
 @click.argument("name", metavar="TYPE")
-@read_command
+@read_only_command
 def show_type(session: Session, name: str) -> None:
     r"""Show the properties of a resource type, with their defaults.
 
@@ -56,7 +56,7 @@ def show_type(session: Session, name: str) -> None:
 
 @resource_type.command("register")
 @click.argument("file")
-@change_command
+@modifying_command
 def register_type(session: Session, file: str) -> None:
     r"""Register or replace your own resource type.
 
@@ -89,7 +89,7 @@ def register_type(session: Session, file: str) -> None:
 
 @resource_type.command("unregister")
 @click.argument("name", metavar="TYPE")
-@change_command
+@modifying_command
 def unregister_type(session: Session, name: str) -> None:
     r"""Remove a registered resource type from all nodes.
 

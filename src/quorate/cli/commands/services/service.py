@@ -13,14 +13,14 @@ from quorate.cli.lease_prompt import prompt_for_lease
 from quorate.cli.preflight import run_preflight, with_preflight_warnings
 from quorate.cli.prompts import prompt
 from quorate.cli.property_values import read_secret_properties
-from quorate.cli.remote_hosts import echo_step
+from quorate.cli.remote_hosts import echo_progress_line
 from quorate.cli.resource_settings import parse_resource_properties, property_lookup_for_type
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import (
     Session,
-    change_command,
     ignore_agent_option,
     ignore_locked_option,
+    modifying_command,
     parse_pairs,
     print_problem,
     reject_empty,
@@ -49,7 +49,7 @@ from quorate.schema.objects import ClusterStatus, GroupList, GroupView, Resource
 from quorate.schema.preflight import preflight_request
 from quorate.schema.resources import NewResource
 
-TEMPLATE_OPTIONS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
+SERVICE_TEMPLATE_OPTIONS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
 REPLICATED_DISK_PROPERTY_PATTERN: Final = re.compile(
     r"(minor|take_over_from|resync_rate_mib|copy_rate_mib|disk_timeout_ms|device@[^=]+)="
 )
@@ -106,7 +106,7 @@ FIRST_START_TIMEOUT_S: Final = 120.0
 @click.option("--no-start", is_flag=True, help="Leave the new group offline.")
 @secret_file_option
 @ignore_agent_option
-@change_command
+@modifying_command
 def add(
     session: Session,
     /,
@@ -153,7 +153,7 @@ def add(
         if not (no_start or session.preview):
             if not session.as_json:  # a refusal must come before the announcement
                 session.change("POST", "changes", body=request, ignore_agent=ignore_agent, preview=True)
-                echo_step(f"creating and starting {name}: {', '.join(one.name for one in resources)}")
+                echo_progress_line(f"creating and starting {name}: {', '.join(one.name for one in resources)}")
             source = click.get_current_context().get_parameter_source("timeout_s")
             session.wait_s = (
                 FIRST_START_TIMEOUT_S if source is click.core.ParameterSource.DEFAULT else session.timeout_s
@@ -177,14 +177,14 @@ def add(
 
 def _select_template(given: Mapping[str, str | bool]) -> tuple[ServiceTemplate, dict[str, str]]:
     """Return the service template that the `given` options select, and the template's inputs. Raise Refused."""
-    chosen = [kind for kind in TEMPLATE_OPTIONS if f"--{kind}" in given]
+    chosen = [kind for kind in SERVICE_TEMPLATE_OPTIONS if f"--{kind}" in given]
     chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
     if len(chosen) != 1:
         raise Refused(
             [
                 error(
                     "service_kind_unclear",
-                    options=", ".join(f"--{kind}" for kind in (*TEMPLATE_OPTIONS, "disk", "address")),
+                    options=", ".join(f"--{kind}" for kind in (*SERVICE_TEMPLATE_OPTIONS, "disk", "address")),
                 )
             ]
         )
@@ -270,7 +270,7 @@ def _psql_login_command(database: ResourceView) -> str:
 @click.argument("name", metavar="GROUP")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @ignore_locked_option
-@change_command
+@modifying_command
 def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
     r"""Remove a service, and show which data stay.
 
@@ -302,7 +302,7 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
         changed = session.change("POST", "groups", front.name, "destroy", ignore_locked=ignore_locked)
         if changed.outcome not in {"done", "preview"}:
             session.finish(changed, "removed")
-        echo_step(f"{front.name}: {'would be removed' if session.preview else 'removed'}")
+        echo_progress_line(f"{front.name}: {'would be removed' if session.preview else 'removed'}")
     # In a dry run, the address group still exists, so the cluster would refuse to delete the group that it needs.
     is_blocked = session.preview and bool(fronts)
     verb = "stop" if is_blocked else "destroy"

@@ -11,7 +11,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import CommitRequest, Outcome, ResponseOutcome
 from quorate.core.eligibility.unit_control import uncontrolled_unit_reason, units_of
-from quorate.core.failover.hanging_disk import RESET_DELAY_S, may_reset_node
+from quorate.core.failover.hanging_disk import NODE_RESET_DELAY_S, may_reset_node
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.group_run import GroupController
 from quorate.core.group_run.durations import last_durations
@@ -213,7 +213,7 @@ class LocalGroupManager:
             run.reset_due_at = None
             return ""
         if run.reset_due_at is None or not may_reset_node(self._view, self.node, group, wall_s):
-            run.reset_due_at = now + RESET_DELAY_S
+            run.reset_due_at = now + NODE_RESET_DELAY_S
         if now >= run.reset_due_at:
             return hanging
         self.due[group] = min(run.reset_due_at, self.due.get(group, run.reset_due_at))

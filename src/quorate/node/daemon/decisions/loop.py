@@ -49,8 +49,8 @@ from quorate.model.resources.workload import (
 from quorate.node.daemon.decisions.coordinator import Coordinator
 from quorate.node.daemon.decisions.group_owner import LocalGroupManager
 from quorate.node.daemon.decisions.node_status import (
-    lapses_status_request,
-    paths_status_request,
+    connectivity_status_request,
+    lease_expiry_status_request,
     software_status_request,
     watchdog_status_request,
 )
@@ -430,7 +430,7 @@ class DaemonStateMachine:
         paths = None
         if not self._paths_reported:  # paths are reported only after a new measurement, once a second
             not_hearing_us = frozenset(h.peer.node for h in report.heard if not h.silent and self.node not in h.heard)
-            paths = paths_status_request(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
+            paths = connectivity_status_request(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
             self._paths_reported = paths is None
             if paths is None:
                 self._paths_due_at = 0.0
@@ -439,7 +439,7 @@ class DaemonStateMachine:
         for request in (
             software_status_request(self.view, self.node, self.membership.software),
             watchdog_status_request(self.view, self.node, incarnation, armed_s),
-            lapses_status_request(self.view, self.node, self._own_lapses.status(now, self._wall_s())),
+            lease_expiry_status_request(self.view, self.node, self._own_lapses.status(now, self._wall_s())),
             paths,
         ):
             if request is not None and request.purpose not in busy:

@@ -33,12 +33,12 @@ def watchdog_status_request(view: ClusterView, node: int, incarnation: str, arme
     return _status_request(view, node, "watchdog", view.watchdogs.get(node), ours) if armed_s else None
 
 
-def lapses_status_request(view: ClusterView, node: int, ours: LeaseExpiryStatus | None) -> CommitRequest | None:
+def lease_expiry_status_request(view: ClusterView, node: int, ours: LeaseExpiryStatus | None) -> CommitRequest | None:
     """Build the transaction that publishes this node's lease expiries and stalls, or None if unchanged."""
     return _status_request(view, node, "lapses", view.lapses.get(node), ours) if ours is not None else None
 
 
-def paths_status_request(
+def connectivity_status_request(
     view: ClusterView,
     node: int,
     paths: Sequence[PathState],

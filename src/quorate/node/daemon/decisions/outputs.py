@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.core.authority.messages import Order, Renewal, SuspendLimits
 from quorate.core.authority.step_context import Request, RuleLogEntry
 from quorate.core.group_run import Command
-from quorate.core.replication.adoption import AdoptData
+from quorate.core.replication.adoption import MakeDataAuthoritative
 from quorate.core.replication.durability import ApplySyncSetting
 from quorate.core.replication.replica import (
     CloseReplica,
@@ -13,7 +13,7 @@ from quorate.core.replication.replica import (
     FollowPrimary,
     OpenReplica,
     RebuildReplica,
-    SealReplica,
+    RejectOldPrimary,
 )
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import Assignment, ResourceSpec
@@ -46,11 +46,11 @@ class ReplicaCommand(LocalValue):
     step: (
         OpenReplica
         | CloseReplica
-        | SealReplica
+        | RejectOldPrimary
         | FollowPrimary
         | RebuildReplica
         | CreateInitialData
-        | AdoptData
+        | MakeDataAuthoritative
         | ApplySyncSetting
     )
     number: int = 0

@@ -13,7 +13,12 @@ from quorate.core.authority.step_context import CommitRequest, Outcome, Response
 from quorate.core.failover.initial_data import initial_data_obstacle
 from quorate.core.failover.replica_reports import replica_statuses
 from quorate.core.placement.replicas import durability_policy_of, has_replica, replica_nodes
-from quorate.core.replication.adoption import AdoptData, adoption_number, adoption_step, data_identity
+from quorate.core.replication.adoption import (
+    MakeDataAuthoritative,
+    authoritative_data_number,
+    authoritative_data_step,
+    data_identity,
+)
 from quorate.core.replication.durability import (
     ApplySyncSetting,
     PendingSyncSetting,
@@ -30,8 +35,8 @@ from quorate.core.replication.replica import (
     OpenReplica,
     Promotion,
     RebuildReplica,
+    RejectOldPrimary,
     ReplicaState,
-    SealReplica,
     may_promote,
     next_replica_step,
 )
@@ -51,7 +56,7 @@ from quorate.node.daemon.decisions.outputs import ReplicaCommand
 
 POSITION_REPORT_INTERVAL_S: Final = 5.0
 """Seconds between reports of a position that nobody waits for. They reveal lag and outdated disks."""
-RECONNECT_GRACE_S: Final = 10.0
+STANDBY_RECONNECT_GRACE_S: Final = 10.0
 """Seconds after a suspension in which a primary drops no replica: their connections have timed out meanwhile."""
 
 
@@ -77,7 +82,7 @@ class ReplicaManager:
 
     def on_resume(self, now: float, frozen: Collection[str]) -> None:
         """Record that the node has regained its lease: the `frozen` groups resumed, and other replicas are dead."""
-        self._reconnect_until = now + RECONNECT_GRACE_S
+        self._reconnect_until = now + STANDBY_RECONNECT_GRACE_S
         for resource in list(self._steps):
             known = self._view.resources.get(resource)
             if known is not None and known.record.group not in frozen:
@@ -177,11 +182,11 @@ class ReplicaManager:
         self, spec: ResourceSpec, assignment: Assignment, state: ReplicaState, incarnation: str, now: float
     ) -> Iterator[
         ReplicationRecord
-        | SealReplica
+        | RejectOldPrimary
         | FollowPrimary
         | RebuildReplica
         | CreateInitialData
-        | AdoptData
+        | MakeDataAuthoritative
         | ApplySyncSetting
     ]:
         """Yield the next command for a local replica, or the replication record that must be written first."""
@@ -231,14 +236,14 @@ class ReplicaManager:
         record: ReplicationRecord,
         state: ReplicaState,
         incarnation: str,
-    ) -> Iterator[ReplicationRecord | AdoptData]:
+    ) -> Iterator[ReplicationRecord | MakeDataAuthoritative]:
         self._given_up.discard(spec.id)
         status, known = (
             self._build_status(spec, state, incarnation),
             self._view.replicas.get(spec.id, {}).get(self._node),
         )
         report = known.record if known is not None else None
-        wanted = adoption_step(record, assignment.number, status, report, state.used_generation)
+        wanted = authoritative_data_step(record, assignment.number, status, report, state.used_generation)
         if wanted is not None:
             yield wanted
 
@@ -249,9 +254,9 @@ class ReplicaManager:
         record: ReplicationRecord,
         state: ReplicaState,
         incarnation: str,
-    ) -> Iterator[ReplicationRecord | SealReplica | FollowPrimary | RebuildReplica]:
+    ) -> Iterator[ReplicationRecord | RejectOldPrimary | FollowPrimary | RebuildReplica]:
         rebuild = RebuildReplica(
-            primary=assignment.owner, number=assignment.number, adoption=adoption_number(record.data)
+            primary=assignment.owner, number=assignment.number, adoption=authoritative_data_number(record.data)
         )
         if spec.id in self._given_up and assignment.phase == "run":
             self._given_up.discard(spec.id)
@@ -347,7 +352,7 @@ class ReplicaManager:
         record = self._view.replication.get(spec.id)
         # A replica that does not know its data's identity yet can follow the primary, which rejects different data.
         assumed = record.record.data if record is not None and state.complete else ""
-        data = state.data or (assumed if adoption_number(assumed) == state.adoption else "")
+        data = state.data or (assumed if authoritative_data_number(assumed) == state.adoption else "")
         written = known.record.highest if known is not None and known.record.data == data else ()
         highest = max(state.position, written, self._highest.get((spec.id, data), ()))
         return ReplicaStatus(

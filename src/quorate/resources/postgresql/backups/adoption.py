@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 from quorate.files.mounts import mount_of
 from quorate.files.paths import fsync_directory, locate_file, read_head
 from quorate.model.base import CorruptData, Value, decode, encode, replace
-from quorate.model.resources.database_jobs import AdoptableData
+from quorate.model.resources.database_jobs import ReusableDataDirectory
 from quorate.resources.postgresql.config.binaries import BinariesNotFound, find_bindir
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.server.directories import (
@@ -21,7 +21,7 @@ from quorate.resources.postgresql.server.directories import (
     data_version,
 )
 from quorate.resources.postgresql.server.postmaster import STANDBY_MARKER, Server
-from quorate.resources.server_processes import ServerKey, find_server
+from quorate.resources.server_processes import ServerSearchKey, find_server
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Adoption
@@ -43,7 +43,7 @@ class DataOrigin(Value, frozen=True, kw_only=True):
     given_up: tuple[str, ...] = ()
 
 
-class DataAdopter:
+class DataDirectoryReplacer:
     """Replaces PostgreSQL's data directory with one that the administrator supplies. Raises ResourceProblem."""
 
     def __init__(self, directories: DirectoryManager, server: Server) -> None:
@@ -70,14 +70,14 @@ class DataAdopter:
 
         return await self.run_io(work)
 
-    async def inspect(self, settings: Settings, directory: str) -> AdoptableData:
+    async def inspect(self, settings: Settings, directory: str) -> ReusableDataDirectory:
         """Return the path and PostgreSQL version of the database in `directory` (default: the data directory).
 
         Raise ResourceFailed if it cannot be used as the resource's data.
         """
         data, named = Path(settings.data_directory), Path(directory or settings.data_directory)
 
-        def work() -> AdoptableData:
+        def work() -> ReusableDataDirectory:
             if named != data and (named.parent != data.parent or not named.name.startswith(f"{data.name}.")):
                 raise ResourceFailed(f"{named} is not beside the data directory; give it a name such as {data}.new")
             there = replace(settings, data_directory=str(named))
@@ -90,7 +90,7 @@ class DataAdopter:
                     f"the backup in {named} has not replayed its WAL; start it once, and stop it again"
                 )
             is_own = named == data and self._server.running
-            if not is_own and (found := find_server(ServerKey("postgresql", str(named), settings.user))):
+            if not is_own and (found := find_server(ServerSearchKey("postgresql", str(named), settings.user))):
                 raise ResourceFailed(f"{found.description} still runs in {named}; stop it with pg_ctl")
             lock = named / "postmaster.pid"  # an unmanaged server has crashed, or runs where this node cannot see it
             if lock.exists() and os.fsencode(self._directories.run) not in read_head(str(lock), 4096):
@@ -98,7 +98,7 @@ class DataAdopter:
             if named != data:
                 require_renamable(named, data)
             find_bindir(there, version)
-            return AdoptableData(directory=str(named), version=version)
+            return ReusableDataDirectory(directory=str(named), version=version)
 
         return await self.run_io(work)
 

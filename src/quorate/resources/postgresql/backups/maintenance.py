@@ -9,7 +9,7 @@ from typing import Final, NoReturn, Unpack
 
 from quorate.model.base import encode, replace
 from quorate.resources.job_schedule import last_scheduled_time_s, schedule_problem
-from quorate.resources.postgresql.backups.adoption import DataAdopter, DataOrigin
+from quorate.resources.postgresql.backups.adoption import DataDirectoryReplacer, DataOrigin
 from quorate.resources.postgresql.backups.archive import (
     WAL_STATE_QUERY,
     WalState,
@@ -41,7 +41,7 @@ WAL_GAP_CHECK_INTERVAL_S: Final = 3600.0
 TABLESPACES_QUERY: Final = (
     "SELECT string_agg(oid::text, ' ') FROM pg_tablespace WHERE pg_tablespace_location(oid) ~ '^/'"
 )
-OTHER_DATABASE_MESSAGE: Final = (
+FOREIGN_REPOSITORY_MESSAGE: Final = (
     "the repository belongs to another database; restore that one, or set another stanza in backup_options"
 )
 
@@ -77,7 +77,7 @@ class RepositoryMaintainer:
         self,
         context: Context,
         repository: Repository,
-        other: DataAdopter,
+        other: DataDirectoryReplacer,
         record: BackupRecordStore,
         query: Callable[[str], Awaitable[Row]],
     ) -> None:
@@ -257,7 +257,7 @@ class RepositoryMaintainer:
             f"{writer} writes to the repository; that is right for a rehearsal. Only if this database replaces it, "
             f"run {TAKE_REPOSITORY_COMMAND}; for backups of its own, set another stanza"
         )
-        self.problem = f"nothing is backed up, because {other if writer else OTHER_DATABASE_MESSAGE}"
+        self.problem = f"nothing is backed up, because {other if writer else FOREIGN_REPOSITORY_MESSAGE}"
         await self._repository.set_archiver("discard")
         await self._update_record(only_reads=True)
 
@@ -271,7 +271,7 @@ class RepositoryMaintainer:
     ) -> None:
         """Raise ResourceFailed if this primary's WAL could collide with another primary's in the repository."""
         if not stanza_matches_database(catalog, wal.system_id, origin):
-            raise ResourceFailed(OTHER_DATABASE_MESSAGE)
+            raise ResourceFailed(FOREIGN_REPOSITORY_MESSAGE)
         if not catalog.databases:
             return
         database, timeline = catalog.databases[-1], wal.history.timeline

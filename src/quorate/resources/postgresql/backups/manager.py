@@ -16,7 +16,7 @@ from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
 from quorate.model.resources.replication import BackupTimes
 from quorate.resources.job_schedule import last_scheduled_time_s
-from quorate.resources.postgresql.backups.adoption import DataAdopter
+from quorate.resources.postgresql.backups.adoption import DataDirectoryReplacer
 from quorate.resources.postgresql.backups.jobs import JobRunner, cancel_tasks
 from quorate.resources.postgresql.backups.maintenance import RepositoryMaintainer, wall_clock_s
 from quorate.resources.postgresql.backups.option_checks import check_schedules
@@ -51,7 +51,7 @@ coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false),
 coalesce(min(modification) < now() - interval '{MAX_ARCHIVE_DELAY_S} s', false)
 FROM pg_stat_archiver LEFT JOIN pg_ls_archive_statusdir() ON name LIKE '%.ready'
 GROUP BY last_failed_time, last_archived_time"""  # noqa: S608 - all words are our own
-STANDBY_CHECK_INTERVAL_S: Final = 300.0
+STANDBY_REPO_CHECK_INTERVAL_S: Final = 300.0
 
 
 def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> bool:
@@ -68,7 +68,7 @@ class BackupManager:
     def __init__(
         self, context: Context, directories: DirectoryManager, server: Server, settings: Callable[[], Settings]
     ) -> None:
-        self.adopter = DataAdopter(directories, server)
+        self.adopter = DataDirectoryReplacer(directories, server)
         self._context, self._server, self._settings = context, server, settings
         self._repository = Repository(context, directories, settings())
         self._restores = RestoreRunner(self._repository, directories.for_background_tasks(), self.adopter)
@@ -405,7 +405,7 @@ class _StandbyRepositoryChecker:
         fault = await self._fault(record) if record.timeline and not record.only_reads else ""
         self.problem = fault if self._has_failed else ""
         self._verified, self._has_failed = None if fault else record, bool(fault)
-        self._due_s = running_time_s() + STANDBY_CHECK_INTERVAL_S
+        self._due_s = running_time_s() + STANDBY_REPO_CHECK_INTERVAL_S
 
     async def _fault(self, record: BackupRecord) -> str:
         try:

@@ -8,7 +8,7 @@ import secrets
 from typing import TypedDict, Unpack
 
 from quorate.model.base import CorruptData, Value, decode, encode, replace
-from quorate.model.resources.database_jobs import BACKUP_WRITER_KEY
+from quorate.model.resources.database_jobs import BACKUP_WRITE_PERMISSION_KEY
 from quorate.sdk.resource_type import Context, ResourceFailed
 from quorate.sdk.stored_values import NotStored
 
@@ -66,7 +66,7 @@ class BackupRecordStore:
     async def read(self) -> BackupRecord:
         """Read the resource's backup state from the cluster database. Raise ResourceFailed."""
         try:
-            stored = await self._context.stored_values.read(BACKUP_WRITER_KEY)
+            stored = await self._context.stored_values.read(BACKUP_WRITE_PERMISSION_KEY)
             return decode(stored, BackupRecord) if stored else BackupRecord()
         except CorruptData:
             return BackupRecord()
@@ -88,7 +88,7 @@ class BackupRecordStore:
             if not record.writer:
                 record = replace(record, writer=secrets.token_hex(8))
                 try:
-                    await self._context.stored_values.write(BACKUP_WRITER_KEY, encode(record))
+                    await self._context.stored_values.write(BACKUP_WRITE_PERMISSION_KEY, encode(record))
                 except NotStored as problem:
                     raise ResourceFailed(f"the record of the backups cannot be written: {problem}") from problem
             self.value, self._stored, self._token = record, record, self._context.token
@@ -101,5 +101,5 @@ class BackupRecordStore:
             if record != self._stored:
                 self._stored = None  # a failed write may still be applied
                 with contextlib.suppress(NotStored):
-                    await self._context.stored_values.write(BACKUP_WRITER_KEY, encode(record))
+                    await self._context.stored_values.write(BACKUP_WRITE_PERMISSION_KEY, encode(record))
                     self._stored = record

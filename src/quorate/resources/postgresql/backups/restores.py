@@ -14,11 +14,11 @@ from typing import Final, TypeVar
 
 from quorate.files.paths import locate_file
 from quorate.model.base import encode, replace
-from quorate.model.resources.database_jobs import AdoptableData, DatabaseJobRequest, RestoreTarget
+from quorate.model.resources.database_jobs import DatabaseJobRequest, RestoreTarget, ReusableDataDirectory
 from quorate.model.text.amounts import format_size
 from quorate.resources.postgresql.backups.adoption import (
     WRITE_ORIGIN_SCRIPT,
-    DataAdopter,
+    DataDirectoryReplacer,
     DataOrigin,
     read_system_id,
     require_renamable,
@@ -41,15 +41,15 @@ from quorate.sdk.resource_type import ResourceFailed, ResourceProblem
 T = TypeVar("T")
 
 SPACE_CHECK_INTERVAL_S: Final = 0.2
-RESTORE_SUFFIX: Final = "restored-"
-MAX_RESERVE_BYTES: Final = 1 << 30
+RESTORE_DIR_TAG: Final = "restored-"
+MAX_DISK_HEADROOM_BYTES: Final = 1 << 30
 """The upper bound of the free space that a restore leaves on each disk. Below it, the reserve is 5% of the disk."""
 
 
 class RestoreRunner:
     """Runs the restores of one node. All methods raise ResourceProblem."""
 
-    def __init__(self, repository: Repository, directories: DirectoryManager, other: DataAdopter) -> None:
+    def __init__(self, repository: Repository, directories: DirectoryManager, other: DataDirectoryReplacer) -> None:
         self._repository, self._directories, self._other = repository, directories, other
         self._lock = asyncio.Lock()
         self._is_clean = False
@@ -81,7 +81,7 @@ class RestoreRunner:
 
     async def restore_alongside(
         self, record: BackupRecord, request: DatabaseJobRequest, report: Callable[[str], None]
-    ) -> tuple[RestorePlan, AdoptableData]:
+    ) -> tuple[RestorePlan, ReusableDataDirectory]:
         """Restore a backup into new directories next to the live ones. For a verification, delete them afterwards."""
         async with self._lock:
             settings = self._repository.settings
@@ -122,10 +122,10 @@ class RestoreRunner:
 
     async def _restore_into(
         self, there: Settings, restore_plan: RestorePlan, request: DatabaseJobRequest, report: Callable[[str], None]
-    ) -> AdoptableData:
+    ) -> ReusableDataDirectory:
         backup = restore_plan.backup
         tablespaces = {
-            number: f"{re.sub(f'/{RESTORE_SUFFIX}[^/]*$', '', directory)}/{RESTORE_SUFFIX}{request.id}"
+            number: f"{re.sub(f'/{RESTORE_DIR_TAG}[^/]*$', '', directory)}/{RESTORE_DIR_TAG}{request.id}"
             for number, directory in backup.tablespaces.items()
         }
         recovery = await self._recovery(there, backup)
@@ -142,7 +142,7 @@ class RestoreRunner:
             await recovery.verify()
         else:
             await self._write_origin(there.data_directory, restore_plan.history.timeline)
-        return AdoptableData(
+        return ReusableDataDirectory(
             directory=there.data_directory,
             version=backup.info.version,
             backup=backup.info.name,
@@ -190,7 +190,7 @@ class RestoreRunner:
             directories = [
                 directory
                 for directory in await self._directories.mark_incomplete(there)
-                if directory.endswith(RESTORE_SUFFIX + job)
+                if directory.endswith(RESTORE_DIR_TAG + job)
             ]
             await self._repository.shell(EMPTY_DIRECTORIES_SCRIPT, *directories, timeout_ms=BACKUP_RESTORE_TIMEOUT_MS)
             await self._other.run_io(partial(_remove_empty, directories))
@@ -199,7 +199,7 @@ class RestoreRunner:
 
 def _unfinished_job_ids(settings: Settings) -> list[str]:
     data = Path(settings.data_directory)
-    begin = f"{data.name}.{RESTORE_SUFFIX}"
+    begin = f"{data.name}.{RESTORE_DIR_TAG}"
     return [
         note.name.removeprefix(begin).removesuffix(INCOMPLETE_MARKER_SUFFIX)
         for note in data.parent.glob(f"{begin}*{INCOMPLETE_MARKER_SUFFIX}")
@@ -208,7 +208,7 @@ def _unfinished_job_ids(settings: Settings) -> list[str]:
 
 def _sibling_settings(settings: Settings, job: str) -> Settings:
     data, log = (
-        directory and f"{directory}.{RESTORE_SUFFIX}{job}"
+        directory and f"{directory}.{RESTORE_DIR_TAG}{job}"
         for directory in (settings.data_directory, settings.wal_directory)
     )
     return replace(settings, data_directory=data, wal_directory=log)
@@ -237,7 +237,7 @@ def _spare_bytes(directories: Iterable[str]) -> dict[Path, int]:
         next(one for one in (path, *path.parents) if one.exists()) for path in map(Path, filter(None, directories))
     )
     disks = {place: shutil.disk_usage(place) for place in {one.stat().st_dev: one for one in places}.values()}
-    return {place: disk.free - min(disk.total // 20, MAX_RESERVE_BYTES) for place, disk in disks.items()}
+    return {place: disk.free - min(disk.total // 20, MAX_DISK_HEADROOM_BYTES) for place, disk in disks.items()}
 
 
 def _require_space(directories: Iterable[str], size_bytes: int) -> None:

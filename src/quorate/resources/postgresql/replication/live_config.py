@@ -43,7 +43,7 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-APPLY_TIMEOUT_S: Final = 20.0
+CONFIG_RELOAD_TIMEOUT_S: Final = 20.0
 RELOAD_POLL_INTERVAL_S: Final = 0.001
 REMOVE_SETTING_SCRIPT: Final = read_script(__file__, "remove-setting")
 
@@ -104,7 +104,7 @@ class LiveConfigManager:
         await self._write_changes()
         await self._remove_overrides()
         await self._server.query(RELOAD_SQL)
-        deadline_s = asyncio.get_running_loop().time() + APPLY_TIMEOUT_S
+        deadline_s = asyncio.get_running_loop().time() + CONFIG_RELOAD_TIMEOUT_S
         while (loaded := (await self._server.query(LOADED_SETTINGS_QUERY))[0])[0] != str(self.current.number):
             if asyncio.get_running_loop().time() > deadline_s:
                 raise ResourceFailed("PostgreSQL does not load its configuration; the cluster log has its messages")
@@ -181,7 +181,7 @@ class LiveConfigManager:
     async def _verify_commits_block(self) -> None:
         session = await self._server.session()
         try:
-            async with asyncio.timeout(APPLY_TIMEOUT_S):
+            async with asyncio.timeout(CONFIG_RELOAD_TIMEOUT_S):
                 await session.execute_with_retry(ENABLE_SYNC_WAIT_SQL)
                 session.warnings.clear()
                 while not any(SYNC_WAIT_WARNING in warning for warning in session.warnings):

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.paths import read_tail
-from quorate.resources.postgresql.server.postmaster import CRASH_LOG
+from quorate.resources.postgresql.server.postmaster import CRASH_LOG_FILE
 from quorate.sdk.files import SmallFile
 from quorate.sdk.resource_type import Failure, ResourceProblem
 
@@ -31,7 +31,7 @@ async def find_crash_in_log(directory: Path, data: Path) -> tuple[Failure, str] 
     """Search the server log for a process killed by a signal. Return the failure kind and message, or None."""
     log = SmallFile("the log")
     with contextlib.suppress(ResourceProblem):
-        found = await log.read(str(directory / CRASH_LOG), 1000, parse_crash)
+        found = await log.read(str(directory / CRASH_LOG_FILE), 1000, parse_crash)
         return found or await log.read(str(data / "current_logfiles"), 4096, partial(_collected_crash, data))
     return None
 

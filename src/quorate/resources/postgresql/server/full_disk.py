@@ -12,7 +12,7 @@ from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
-FULL_DISK_CHECK_THRESHOLD: Final = 2
+CHECKS_TO_CONFIRM_FULL_DISK: Final = 2
 """How many consecutive health checks must find the disk full. One large query can fill it briefly."""
 
 
@@ -29,7 +29,7 @@ class FullDiskPolicy:
         """Check the free space, and return True if several consecutive checks have found the disk full."""
         if await self._is_full():
             self._full_checks += 1
-        return self._full_checks >= FULL_DISK_CHECK_THRESHOLD
+        return self._full_checks >= CHECKS_TO_CONFIRM_FULL_DISK
 
     def handle_full(self, *, has_successor: bool) -> None:
         """Handle a full disk. Raise ResourceFailed the first time that a standby can take over; else only report."""
@@ -60,7 +60,7 @@ class FullDiskPolicy:
     async def _is_full(self) -> bool:
         if await self._directories.is_full(self._server.settings):
             return True
-        if self._full_checks >= FULL_DISK_CHECK_THRESHOLD:
+        if self._full_checks >= CHECKS_TO_CONFIRM_FULL_DISK:
             self._context.clear_failure()
         self._full_checks, self._step = 0, "works"
         return False

@@ -31,7 +31,7 @@ from quorate.resources.postgresql.server.session import QueryFailed, Row, Sessio
 from quorate.resources.postgresql.server.statements import IS_REPLAY_PAUSED_QUERY, NO_TRANSACTION_TIMEOUT_SQL
 from quorate.resources.progress import wait_with_progress, with_timeout
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker
-from quorate.resources.server_processes import ServerKey
+from quorate.resources.server_processes import ServerSearchKey
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
@@ -51,7 +51,7 @@ STANDBY_MARKER: Final = "quorate.standby"
 only `standby.signal`. So the marker alone means that the database has changes that no primary of the cluster made."""
 DEFAULT_SOCKET_DIRECTORY: Final = "/run/postgresql"
 """The directory in which psql and other clients look for the socket, on Debian and on RHEL."""
-IDENTIFY_LOCK_FILE_SCRIPT: Final = read_script(__file__, "lock-version")
+STAT_LOCK_FILE_SCRIPT: Final = read_script(__file__, "lock-version")
 REMOVE_STALE_LOCK_SCRIPT: Final = read_script(__file__, "remove-old-lock")
 START_SCRIPT: Final = read_script(
     __file__,
@@ -76,8 +76,8 @@ SUPPRESSED_LOG_MESSAGES: Final = (
     "will regularly poll the pg_wal",
 )
 """Server messages that are not logged. They only echo the resource's own actions, several times a second."""
-START_LOG: Final = f"{SOCKET_DIRECTORY}/start.log"
-CRASH_LOG: Final = f"{SOCKET_DIRECTORY}/crash.log"
+START_LOG_FILE: Final = f"{SOCKET_DIRECTORY}/start.log"
+CRASH_LOG_FILE: Final = f"{SOCKET_DIRECTORY}/crash.log"
 """The file that gets the first message, since the start, about a process killed by a signal."""
 _CRASH: Final = r"/LOG: .*\(PID [0-9]+\) was terminated by signal/"
 OOM_SCORE_ADJ: Final = -900
@@ -158,8 +158,8 @@ class Server:
         await self.kill()
         settings = self.settings
         server = (self.binary, "-D", settings.data_directory, "-c", f"config_file={self._directory / MAIN_CONF}")
-        copy = f"0,/ready to accept/w {self._directory / START_LOG}"
-        copy += f"\n0,{_CRASH}{{\n{_CRASH}w {self._directory / CRASH_LOG}\n}}"
+        copy = f"0,/ready to accept/w {self._directory / START_LOG_FILE}"
+        copy += f"\n0,{_CRASH}{{\n{_CRASH}w {self._directory / CRASH_LOG_FILE}\n}}"
         filters = (f"/{'|'.join(SUPPRESSED_LOG_MESSAGES)}/d\n{copy}", f"/^({'|'.join(sorted(MANAGED_SETTINGS))}) *=/Id")
         arguments = (
             settings.data_directory,
@@ -192,7 +192,7 @@ class Server:
         Call this only while this resource's server is stopped.
         """
         await self._require_killed()
-        await require_no_server(ServerKey("postgresql", directory or settings.data_directory, settings.user))
+        await require_no_server(ServerSearchKey("postgresql", directory or settings.data_directory, settings.user))
 
     async def remove_stale_lock(self) -> None:
         """Remove the stale `postmaster.pid` of a crashed server. Raise CannotComeOnlineHere if a server runs.
@@ -201,7 +201,7 @@ class Server:
         before it writes `postmaster.pid`.
         """
         directory = self.settings.data_directory
-        lock = await self.run(*shell_command(IDENTIFY_LOCK_FILE_SCRIPT, directory))
+        lock = await self.run(*shell_command(STAT_LOCK_FILE_SCRIPT, directory))
         await self.require_unused(self.settings)
         if lock.exit_code == 0:
             await self.run(*shell_command(REMOVE_STALE_LOCK_SCRIPT, directory, lock.output.strip()))
@@ -265,13 +265,13 @@ class Server:
 
     async def startup_error(self) -> str:
         """Return the error with which the server exited during startup, or a pointer to the cluster log."""
-        result = await self.run("/usr/bin/tail", "--lines", "100", str(self._directory / START_LOG))
+        result = await self.run("/usr/bin/tail", "--lines", "100", str(self._directory / START_LOG_FILE))
         await self.kill()
         return self._start_fault or _parse_fatal(result.output) or "its messages are in the cluster log"
 
     async def is_missing_wal(self) -> bool:
         """Return True if a starting standby keeps requesting WAL that its primary has removed."""
-        result = await self.run("/usr/bin/tail", "--lines", "40", str(self._directory / START_LOG))
+        result = await self.run("/usr/bin/tail", "--lines", "40", str(self._directory / START_LOG_FILE))
         return result.output.count("has already been removed") >= 10  # a few are normal at a timeline switch
 
     async def query(self, *statements: str, kind: str = "", timeout_s: float = QUERY_TIMEOUT_S) -> list[Row]:
