@@ -55,7 +55,7 @@ def write_backup(target: Path, manifest: BackupManifest, data: bytes) -> Path:
 
 
 def read_backup(path: Path) -> bytes:
-    """Return the bytes of a backup file. Raises Refused."""
+    """Return the bytes of a backup file. May raise Refused."""
     try:
         with locate_file(str(path.absolute())) as location:
             descriptor = open_regular(location.directory, location.name, os.O_RDONLY)
@@ -83,7 +83,7 @@ def remove_old_backups(directory: Path, cluster_id: str, keep: int, now_s: float
     """Delete all but the newest `keep` scheduled backups, and stale partial files. Return the deleted paths.
 
     Manual backups and those of other clusters are never deleted. Backups are ordered by revision, because the nodes'
-    clocks may differ. Raises OSError.
+    clocks may differ. May raise OSError.
     """
     own = re.compile(rf"quorate-scheduled-{re.escape(cluster_id)}-[0-9T]+Z-r(\d+)\.(\d+)\.tar")
     partial = re.compile(rf"\.{own.pattern}\.[0-9a-f]+\.partial")

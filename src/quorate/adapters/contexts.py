@@ -89,7 +89,7 @@ def create_context_directory(directory: Path) -> Iterator[int]:
 
 @contextlib.contextmanager
 def _open_directory(directory: Path, *, new: bool) -> Iterator[tuple[FileLocation, int]]:
-    """Open a client context's directory, creating it if needed. Raises OSError.
+    """Open a client context's directory, creating it if needed. May raise OSError.
 
     Write files only through the descriptor: the owner of the parent directory could redirect the path at any time.
     """

@@ -16,7 +16,7 @@ BLKID_TIMEOUT_S: Final = 60.0
 def read_blkid_tag(device: str, tag: str) -> str:
     """Probe a block device for a blkid tag such as `UUID` or `TYPE`. Return "" if it has none.
 
-    Raises OSError. Can block indefinitely on the disk, so call it in a thread.
+    May raise OSError. Can block indefinitely on the disk, so call it in a thread.
     """
     drop_cache(device)
     argv = (BLKID_PATH, "--probe", "--match-tag", tag, "--output", "value", device)

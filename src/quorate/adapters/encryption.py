@@ -35,12 +35,12 @@ class Keyring:
         self._read = read
 
     def seal(self, value: PropertyValue, location: str, set_by: str) -> Secret:
-        """Encrypt a value with the newest key and `location` as associated data. Raises DecryptionError."""
+        """Encrypt a value with the newest key and `location` as associated data. May raise DecryptionError."""
         name, key = self._keys()[-1]
         return Secret(set_by=set_by, key=name, sealed=seal(key, encode(value), location))
 
     def open(self, secret: Secret, location: str) -> PropertyValue:
-        """Return the decrypted value of a secret. Raises DecryptionError."""
+        """Return the decrypted value of a secret. May raise DecryptionError."""
         if secret.missing:
             raise DecryptionError("it lost its value in a restore; set it again")
         key = dict(self._keys()).get(secret.key)
@@ -53,11 +53,11 @@ class Keyring:
             raise DecryptionError("it has no value") from problem
 
     def checkpoint_keys(self) -> list[bytes]:
-        """Derive the keys that encrypt saved resource files (checkpoints), newest first. Raises DecryptionError."""
+        """Derive the keys that encrypt saved resource files (checkpoints), newest first. May raise DecryptionError."""
         return [derive_checkpoint_key(key) for _, key in reversed(self._keys())]
 
     def check(self) -> None:
-        """Check that the keys can be read and used. Raises DecryptionError."""
+        """Check that the keys can be read and used. May raise DecryptionError."""
         self._keys()
 
     def _keys(self) -> list[tuple[str, bytes]]:
@@ -122,7 +122,7 @@ def seal(key: bytes, data: bytes, purpose: str) -> bytes:
 
 
 def decrypt(key: bytes, sealed: bytes, purpose: str) -> bytes:
-    """Decrypt AES-GCM nonce and ciphertext, with `purpose` as associated data. Raises DecryptionError."""
+    """Decrypt AES-GCM nonce and ciphertext, with `purpose` as associated data. May raise DecryptionError."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 

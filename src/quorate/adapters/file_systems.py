@@ -95,7 +95,7 @@ def device_number(device: str) -> int:
 
 
 def is_released(device: str) -> bool:
-    """Return True if this machine no longer uses the device or network file system. Raises OSError.
+    """Return True if this machine no longer uses the device or network file system. May raise OSError.
 
     A device that has disappeared counts as released.
     """
@@ -111,7 +111,7 @@ def is_released(device: str) -> bool:
 
 
 def mount_detached(device: str, kind: str) -> int:
-    """Create a detached mount with fsmount(2), and return its file descriptor. Raises OSError."""
+    """Create a detached mount with fsmount(2), and return its file descriptor. May raise OSError."""
 
     def call(*arguments: int | bytes | None) -> int:
         result = int(_LIBC.syscall(*(ctypes.c_long(one) if isinstance(one, int) else one for one in arguments)))
@@ -149,7 +149,7 @@ def has_file_system_failed(mount: Mount) -> bool:
 
 
 def shut_down_file_system(mount: Mount, *, flush: bool = False) -> None:
-    """Shut down an ext4 or XFS file system by ioctl, so that all further I/O fails. Raises OSError.
+    """Shut down an ext4 or XFS file system by ioctl, so that all further I/O fails. May raise OSError.
 
     With `flush`, write dirty data first.
     """
@@ -176,12 +176,12 @@ def shut_down_file_system(mount: Mount, *, flush: bool = False) -> None:
 
 
 def shut_down_fs_by_fd(directory: int, *, flush: bool = False) -> None:
-    """Shut down the ext4 or XFS file system of an open directory, so that all I/O fails. Raises OSError."""
+    """Shut down the ext4 or XFS file system of an open directory, so that all I/O fails. May raise OSError."""
     fcntl.ioctl(directory, _SHUT_DOWN, struct.pack("I", _WRITE_EVERYTHING if flush else _WRITE_NOTHING))
 
 
 def drop_cache(device: str) -> None:
-    """Drop the page cache of an unmounted device. Raises OSError.
+    """Drop the page cache of an unmounted device. May raise OSError.
 
     Another node may have written to the shared device, and a later mount would use the stale cached blocks.
     """
@@ -193,7 +193,7 @@ def drop_cache(device: str) -> None:
 
 
 def flush_device(device: str, number: int) -> None:
-    """Flush a device's write cache, and wait until no I/O is in flight. Raises OSError."""
+    """Flush a device's write cache, and wait until no I/O is in flight. May raise OSError."""
     if is_stopped_device(number):
         return
     opened = os.open(device, os.O_RDWR | os.O_CLOEXEC)
@@ -205,7 +205,7 @@ def flush_device(device: str, number: int) -> None:
 
 
 def wait_until_idle(device: str, number: int) -> None:
-    """Wait until a device has no I/O in flight. Raises OSError."""
+    """Wait until a device has no I/O in flight. May raise OSError."""
     description = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
     if (description / "dm").exists():
         # `inflight` omits writes that multipath queues while no path is up. A read waits behind them.
@@ -298,7 +298,7 @@ def force_release(device: str, number: int) -> int:
 
 
 def force_release_network_fs(source: str) -> int:
-    """Fork a child that kills the processes using a network file system, and unmounts it. Raises OSError.
+    """Fork a child that kills the processes using a network file system, and unmounts it. May raise OSError.
 
     Return the child's pidfd, and expect another call after the child exits. Return -1 once the mount is gone.
     """

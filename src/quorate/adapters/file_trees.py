@@ -62,7 +62,7 @@ class _TreeEntry(LocalValue):
 def tree_metadata(root: Path) -> tuple[tuple[str, int, int, int, int, int], ...]:
     """Return path, times, size, inode and mode of every entry, for change detection.
 
-    Raises OSError, TreeTooLarge, TreeModifiedError.
+    May raise OSError, TreeTooLarge, TreeModifiedError.
     """
     found = []
     for each in _walk_tree(root):
@@ -73,7 +73,7 @@ def tree_metadata(root: Path) -> tuple[tuple[str, int, int, int, int, int], ...]
 
 
 def read_tree(root: Path, limit_bytes: int) -> FileTree:
-    """Return the whole tree below `root`. Raises OSError, TreeTooLarge, TreeModifiedError."""
+    """Return the whole tree below `root`. May raise OSError, TreeTooLarge, TreeModifiedError."""
     entries, total = list[FileEntry](), 0
     for found in _walk_tree(root):
         total += ENTRY_OVERHEAD_BYTES + (found.status.st_size if stat.S_ISREG(found.status.st_mode) else 0)
@@ -188,7 +188,7 @@ def _make_entry(path: str, descriptor: int, status: os.stat_result, content: byt
 def write_tree(root: Path, tree: FileTree) -> None:
     """Make the files below `root` match the tree.
 
-    Raises OSError, TreeModifiedError. Idempotent: after an error, call it again.
+    May raise OSError, TreeModifiedError. Idempotent: after an error, call it again.
     """
     below: dict[str, dict[str, FileEntry]] = {}
     for entry in tree.entries:
@@ -275,7 +275,7 @@ def _put_file(directory: int, name: str, entry: FileEntry) -> None:
 
 @contextlib.contextmanager
 def _private_directory(directory: int) -> Iterator[int]:
-    """Create and open a private temporary directory inside `directory`. Raises OSError, TreeModifiedError.
+    """Create and open a private temporary directory inside `directory`. May raise OSError, TreeModifiedError.
 
     New files are staged there. Otherwise the owner of `directory` could move a new symlink away while root still owns
     it, and root would later follow it.

@@ -39,7 +39,5 @@ def verify_password(password: str, known_hash: str) -> bool:
     return True
 
 
-DUMMY_PASSWORD_HASH: Final = (
-    "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
-)
+DUMMY_HASH: Final = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
 """A hash that matches no password. Verifying it for unknown users prevents user enumeration by timing."""

@@ -103,7 +103,7 @@ def _self_sign(key: ec.EllipticCurvePrivateKey, common_name: str, valid: _Validi
 
 
 def load_ca(directory: Path, certificate: str, key: str) -> CertificateAndKey:
-    """Load the signing CA from its certificate and key files. Raises OSError and ValueError."""
+    """Load the signing CA from its certificate and key files. May raise OSError and ValueError."""
     return select_signing_ca((directory / certificate).read_text(), (directory / key).read_bytes())
 
 
@@ -131,7 +131,7 @@ def create_csr(key: bytes, common_name: str) -> bytes:
 
 
 def csr_key_hash(request: bytes) -> str:
-    """Return the hex SHA-256 of the public key in a CSR. Raises InvalidCsr."""
+    """Return the hex SHA-256 of the public key in a CSR. May raise InvalidCsr."""
     digest = hashes.Hash(hashes.SHA256())
     digest.update(_public_bytes(_requested_key(request)))
     return digest.finalize().hex()
@@ -140,7 +140,7 @@ def csr_key_hash(request: bytes) -> str:
 def issue_node_certificate(
     ca: CertificateAndKey, request: bytes, common_name: str, host_names: Iterable[str], unit: str = NODE_OU
 ) -> bytes:
-    """Issue a node's certificate for `host_names` (IP addresses and DNS names). Raises InvalidCsr.
+    """Issue a node's certificate for `host_names` (IP addresses and DNS names). May raise InvalidCsr.
 
     The certificate is valid for servers, clients and etcd peers. Only the public key is taken from the CSR `request`.
     """
@@ -181,7 +181,7 @@ def is_key_pair(certificate: bytes, key: bytes) -> bool:
 
 
 def issue_user_certificate(ca: CertificateAndKey, request: bytes, common_name: str, expires_s: int) -> bytes:
-    """Issue a user's client certificate for the API. Raises InvalidCsr."""
+    """Issue a user's client certificate for the API. May raise InvalidCsr."""
     valid, usage = _until(dt.datetime.fromtimestamp(expires_s, dt.UTC)), [ExtendedKeyUsageOID.CLIENT_AUTH]
     subject = _subject(USER_OU, NameOID.COMMON_NAME, common_name)
     return _sign_leaf(ca, _requested_key(request), subject, valid, usage, None)

@@ -51,15 +51,15 @@ class CgroupControllers(Protocol):
     """The cgroup controllers of this machine, in cgroup v1 or v2."""
 
     def parent(self, controller: Controller) -> Path:
-        """Return the parent for new cgroups with this controller. Raises LimitsUnavailable."""
+        """Return the parent for new cgroups with this controller. May raise LimitsUnavailable."""
         ...
 
     def limit_memory(self, group: Path, max_bytes: int) -> None:
-        """Set a cgroup's memory limit, and disallow swap. Raises OSError."""
+        """Set a cgroup's memory limit, and disallow swap. May raise OSError."""
         ...
 
     def oom_kills(self, group: Path) -> int:
-        """Return the number of OOM kills in a cgroup. Raises OSError."""
+        """Return the number of OOM kills in a cgroup. May raise OSError."""
         ...
 
 
@@ -71,7 +71,7 @@ class CgroupV2:
         self._own = root / own.lstrip("/")
 
     def parent(self, controller: Controller) -> Path:
-        """Return the parent of this process's cgroup, where new cgroups are created. Raises LimitsUnavailable."""
+        """Return the parent of this process's cgroup, where new cgroups are created. May raise LimitsUnavailable."""
         if self._own.name != RESOURCE_HOSTS_CGROUP:
             raise LimitsUnavailable(f"the cgroup {self._own} is not delegated to this node")
         if controller not in (self._own.parent / "cgroup.subtree_control").read_text().split():
@@ -125,7 +125,7 @@ class ProgramCgroup:
     """The cgroups that limit one program."""
 
     def __init__(self, controllers: CgroupControllers, names: Iterator[str], limits: CgroupLimits) -> None:
-        """Create the cgroups with the first free name in `names`. Raises LimitsUnavailable."""
+        """Create the cgroups with the first free name in `names`. May raise LimitsUnavailable."""
         self._controllers = controllers
         wanted: dict[Controller, int] = {"pids": limits.processes, "memory": limits.memory_mib * MIB}
         self._last = LimitHitCounts()
@@ -197,7 +197,7 @@ def is_delegated(group: Path) -> bool:
 
 
 def _recreate_group(group: Path) -> bool:
-    """Create a cgroup, replacing an empty one. Return False if the existing one has processes. Raises OSError."""
+    """Create a cgroup, replacing an empty one. Return False if the existing one has processes. May raise OSError."""
     with contextlib.suppress(OSError):
         group.rmdir()
     try:
@@ -208,6 +208,6 @@ def _recreate_group(group: Path) -> bool:
 
 
 def _count(events: Path, key: str) -> int:
-    """Read one counter from a file of `key number` lines. Raises OSError."""
+    """Read one counter from a file of `key number` lines. May raise OSError."""
     found = dict(line.split(maxsplit=1) for line in events.read_text().splitlines() if " " in line)
     return int(found.get(key, 0))

@@ -46,7 +46,7 @@ def fork_drbd_takedown(minor: int) -> int:
 
 
 def take_down_drbd_device(minor: int) -> None:
-    """Take a DRBD device down. Raises OSError.
+    """Take a DRBD device down. May raise OSError.
 
     A busy device is only detached from its disk, and the processes using it are killed. Call again once it is unused.
     """

@@ -93,7 +93,7 @@ def is_booted_with_systemd() -> bool:
 async def show_unit_properties(unit: str, *properties: str) -> dict[str, str]:
     """Return unit properties from `systemctl show`. Multiple values are joined by newlines.
 
-    Raises SystemdFailed.
+    May raise SystemdFailed.
     """
     try:
         async with asyncio.timeout(RESPONSE_TIMEOUT_S):
@@ -107,12 +107,12 @@ async def show_unit_properties(unit: str, *properties: str) -> dict[str, str]:
 
 
 async def unit_status(unit: str) -> UnitStatus:
-    """Return the state of a unit. Raises SystemdFailed."""
+    """Return the state of a unit. May raise SystemdFailed."""
     return _status(unit, await show_unit_properties(unit, *_STATE, *_STOP_COMMANDS))
 
 
 async def inspect_unit(unit: str) -> tuple[UnitStatus, UnitAnalysis]:
-    """Return a unit's state and its configuration, including related units. Raises SystemdFailed."""
+    """Return a unit's state and its configuration, including related units. May raise SystemdFailed."""
     known = {unit: await show_unit_properties(unit, *_STATE, *unit_analysis.ANALYZED_UNIT_PROPERTIES)}
     while missing := set().union(*map(unit_analysis.related_units, known.values())) - known.keys():
         known |= {
@@ -146,12 +146,12 @@ def _slice_group(name: str) -> str:
 
 
 async def start_units(*units: str) -> None:
-    """Start systemd units together, and wait for their start jobs. Raises SystemdFailed."""
+    """Start systemd units together, and wait for their start jobs. May raise SystemdFailed."""
     await _systemctl("start", "--", *units, timeout_s=JOB_TIMEOUT_S)
 
 
 async def stop_units(*units: str, timeout_s: float = JOB_TIMEOUT_S) -> None:
-    """Stop units one by one, and wait for each. Raises SystemdFailed.
+    """Stop units one by one, and wait for each. May raise SystemdFailed.
 
     The job mode `ignore-dependencies` stops a unit immediately, even during a system shutdown. If a unit takes longer
     than `timeout_s`, systemd continues to stop it, but the remaining units are skipped.
@@ -167,7 +167,7 @@ async def reset_failed(*units: str) -> None:
 
 
 async def daemon_reload() -> None:
-    """Run `systemctl daemon-reload`, which can take seconds. Raises SystemdFailed."""
+    """Run `systemctl daemon-reload`, which can take seconds. May raise SystemdFailed."""
     await _systemctl("daemon-reload", timeout_s=RELOAD_TIMEOUT_S)
 
 
@@ -198,7 +198,7 @@ async def _run(arguments: tuple[str, ...], timeout_s: float) -> str:
 
 
 async def kill_unit(cgroup: str) -> None:
-    """Kill a unit's processes until systemd has removed its cgroup. Raises OSError.
+    """Kill a unit's processes until systemd has removed its cgroup. May raise OSError.
 
     One kill is not enough, because systemd can run more commands afterwards (ExecStopPost=).
     """

@@ -195,7 +195,7 @@ def _make_endpoint(
 
 
 def _text_width(context: EventContext, route: Route, request: Request) -> int | None:
-    """Return the terminal width from the Accept header, or None if the response is JSON. Raises Refused."""
+    """Return the terminal width from the Accept header, or None if the response is JSON. May raise Refused."""
     text_width = None if route.changes else requested_text_width(request.headers.get("accept", ""))
     if text_width is not None:
         if route.runs_on_named_node:  # the request may be forwarded, and the other node responds with JSON

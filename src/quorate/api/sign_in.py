@@ -16,7 +16,7 @@ from typing import Final, Literal
 
 from starlette.requests import Request
 
-from quorate.adapters.passwords import DUMMY_PASSWORD_HASH, hash_password, verify_password
+from quorate.adapters.passwords import DUMMY_HASH, hash_password, verify_password
 from quorate.control.cluster import sessions
 from quorate.control.execution.access import Caller
 from quorate.control.execution.context import Context
@@ -85,7 +85,7 @@ class SessionManager:
             raise Refused([error("too_many_links", caller=caller.name, maximum=MAX_SIGN_IN_LINKS_PER_MINUTE)])
 
     async def sign_in(self, request: SignInRequest) -> SignInResponse:
-        """Start a session for a user with a valid password or link. Raises Refused."""
+        """Start a session for a user with a valid password or link. May raise Refused."""
         session = bind_session_to_address(secrets.token_urlsafe(TOKEN_BYTES), request.source)
         own = sessions.token_hash(session)
         if request.code:
@@ -151,7 +151,7 @@ class SessionManager:
             async with self._checks:
                 self._check_backoff(request.source)  # other attempts from this address may have failed
                 known = self._context.view.passwords.get(request.name.casefold())
-                expected = known.record.hash if known is not None else DUMMY_PASSWORD_HASH
+                expected = known.record.hash if known is not None else DUMMY_HASH
                 is_right = await in_thread(verify_password, request.password, expected)
         finally:
             self._waiting -= 1

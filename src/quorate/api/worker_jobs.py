@@ -43,7 +43,7 @@ class RawRequest(LocalValue):
 
 
 def handle_read_request(context: Context, request: RawRequest) -> bytes:
-    """Return the response body for a read-only request. Raises Refused or TemporarilyRefused."""
+    """Return the response body for a read-only request. May raise Refused or TemporarilyRefused."""
     try:
         result = asyncio.run(_handle(context, request))
     except Refused as refused:

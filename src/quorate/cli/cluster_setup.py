@@ -44,7 +44,7 @@ class ClusterSetup(LocalValue):
     timeout_s: float = READY_TIMEOUT_S
 
     def execute(self) -> ClusterStatus:
-        """Create the cluster, join and start all nodes, and return the status. Raises SetupStepFailed."""
+        """Create the cluster, join and start all nodes, and return the status. May raise SetupStepFailed."""
         first, *others = nodes = self.proposal.nodes
         if not first.is_node:
             networks = (

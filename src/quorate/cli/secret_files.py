@@ -28,7 +28,7 @@ def read_secret(option: str, path: str) -> list[str]:
 
 
 def read_text(path: str) -> str:
-    """Return the text in a file. `-` means standard input. Raise Refused."""
+    """Return the text in a file. `-` means standard input. May raise Refused."""
     try:
         return sys.stdin.read() if path == "-" else Path(path).read_text(encoding="utf-8")
     except (OSError, UnicodeDecodeError) as problem:
@@ -102,7 +102,7 @@ def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, ne
 
 
 def read_secret_files(given: tuple[str, ...]) -> dict[str, str]:
-    """Read the secrets of `--secret-file NAME=FILE` options: the first line of each file. Raise Refused."""
+    """Read the secrets of `--secret-file NAME=FILE` options: the first line of each file. May raise Refused."""
     return {
         name: read_secret(f"--secret-file {name}", path)[0]
         for name, path in parse_pairs("--secret-file", given).items()

@@ -136,7 +136,7 @@ class SupportArchive(MutableState):
         return "\n".join(lines) + "\n"
 
     def write(self, path: Path) -> None:
-        """Write the archive to a new file with mode 0600. Raises OSError."""
+        """Write the archive to a new file with mode 0600. May raise OSError."""
         with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as target:
             try:
                 with tarfile.open(fileobj=target, mode="w:gz") as archive:

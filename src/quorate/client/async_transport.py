@@ -19,13 +19,13 @@ class AsyncTransport:
         self._url, self._http = endpoint.url, HttpClient(**{**options, "tls": options["tls"] or False})
 
     async def send(self, request: Request) -> Response:
-        """Send a request, and return the response. Raise TransportError."""
+        """Send a request, and return the response. May raise TransportError."""
         with translate_transport_errors():
             response = await self._http.send(request.to(self._url))
         return Response(response.status, response.content)
 
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
-        """Yield the lines of a streaming response. Raise TransportError, Refused or CallFailed."""
+        """Yield the lines of a streaming response. May raise TransportError, Refused or CallFailed."""
         lines = LineSplitter()
         with translate_transport_errors():
             async with self._http.stream(request.to(self._url)) as response:

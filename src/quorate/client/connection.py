@@ -127,7 +127,7 @@ class Connection:
         await self.reset()
 
     async def open(self) -> _NodeConnection:
-        """Connect to the first node that responds, if there is no connection yet. Raise NoConnection."""
+        """Connect to the first node that responds, if there is no connection yet. May raise NoConnection."""
         return await self._acquire(_RetryState(self._retry_for_s))
 
     async def reset(self) -> None:
@@ -136,7 +136,7 @@ class Connection:
             await self._release(self._node)
 
     async def new_change_id(self) -> str:
-        """Return a new idempotency key for a change. Raise NoConnection.
+        """Return a new idempotency key for a change. May raise NoConnection.
 
         The id contains a timestamp from a node's clock, because the clock of this machine may be wrong.
         """
@@ -156,7 +156,7 @@ class Connection:
         changes: bool = True,
         retry_for_s: float | None = None,
     ) -> V:
-        """Send a request, and return the decoded response. Raise Refused or CallFailed.
+        """Send a request, and return the decoded response. May raise Refused or CallFailed.
 
         `changes` is False for a read-only request. If the response is lost, the request is resent only if it is
         read-only or `is_idempotent` is True.
@@ -198,7 +198,7 @@ class Connection:
     async def events(
         self, after: str, kinds: Collection[str], idle_s: float | None, *, reconnects: bool
     ) -> AsyncGenerator[Event]:
-        """Yield every event after the event with the id `after`. Raise Refused or CallFailed.
+        """Yield every event after the event with the id `after`. May raise Refused or CallFailed.
 
         Without `after`, yield a `reconnected` event, and then all new events. If the connection is lost, resume the
         stream only if `reconnects` is True. With `idle_s`, stop when no event has come for that many seconds.

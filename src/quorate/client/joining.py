@@ -36,12 +36,12 @@ class _UnknownCa(OSError):
 
 
 def enroll(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
-    """Request to join the token's cluster as a node. Raise Refused or CallFailed."""
+    """Request to join the token's cluster as a node. May raise Refused or CallFailed."""
     return _send(token, "/v1/join", request, EnrolmentResponse)
 
 
 def enroll_witness(token: JoinToken, request: WitnessJoinRequest) -> WitnessJoinResponse:
-    """Request to join the token's cluster as its witness host. Raise Refused or CallFailed."""
+    """Request to join the token's cluster as its witness host. May raise Refused or CallFailed."""
     return _send(token, "/v1/witness-join", request, WitnessJoinResponse)
 
 
@@ -137,7 +137,7 @@ def enroll_with_retry(
 ) -> EnrolmentResponse:
     """Join the cluster as a node. Keep retrying while the cluster refuses joins shortly after an eviction.
 
-    Raise Refused or CallFailed. `say` prints a message for the user, and `pause` sleeps.
+    May raise Refused or CallFailed. `say` prints a message for the user, and `pause` sleeps.
     """
     reported = False
     while True:

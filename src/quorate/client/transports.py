@@ -82,11 +82,11 @@ class NodeTransport(Protocol):
     def __init__(self, endpoint: Endpoint) -> None: ...
 
     async def send(self, request: Request) -> Response:
-        """Send a request, and return the response. Raise TransportError."""
+        """Send a request, and return the response. May raise TransportError."""
         ...
 
     def lines(self, request: Request) -> AsyncGenerator[bytes]:
-        """Yield the lines of a streaming response. Raise TransportError, Refused or CallFailed."""
+        """Yield the lines of a streaming response. May raise TransportError, Refused or CallFailed."""
         ...
 
     async def close(self) -> None:
@@ -106,13 +106,13 @@ class BlockingTransport:
         self._url, self._http = endpoint.url, DirectHttpClient(**transport_options(endpoint))
 
     async def send(self, request: Request) -> Response:
-        """Send a request, and return the response. Raise TransportError."""
+        """Send a request, and return the response. May raise TransportError."""
         with translate_transport_errors():
             response = self._http.send(request.to(self._url))
         return Response(response.status, response.content)
 
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
-        """Yield the lines of a streaming response. Raise TransportError, Refused or CallFailed."""
+        """Yield the lines of a streaming response. May raise TransportError, Refused or CallFailed."""
         lines = LineSplitter()
         with translate_transport_errors(), self._http.stream(request.to(self._url)) as (status, chunks):
             for chunk in chunks:

@@ -54,17 +54,17 @@ def processes_in(directory: Path) -> list[int]:
 
 
 def set_frozen(directory: Path, *, frozen: bool) -> bool:
-    """Request a freeze or thaw of a cgroup. Return False if it does not exist. Raises OSError."""
+    """Request a freeze or thaw of a cgroup. Return False if it does not exist. May raise OSError."""
     return _write(directory / "cgroup.freeze", str(int(frozen)))
 
 
 def is_frozen(directory: Path) -> bool:
-    """Return True if the cgroup is fully frozen, or does not exist. Raises OSError."""
+    """Return True if the cgroup is fully frozen, or does not exist. May raise OSError."""
     return "frozen 0" not in _read(directory / "cgroup.events")
 
 
 def is_thawed(directory: Path) -> bool:
-    """Return True if the cgroup exists, and no freeze is requested. Raises OSError."""
+    """Return True if the cgroup exists, and no freeze is requested. May raise OSError."""
     return _read(directory / "cgroup.freeze").strip() == "0"
 
 
@@ -88,12 +88,12 @@ def _write(path: Path, text: str) -> bool:
 
 
 def kill_processes_in(directory: Path) -> bool:
-    """Send SIGKILL to a cgroup and its descendants. Return False if it does not exist. Raises OSError."""
+    """Send SIGKILL to a cgroup and its descendants. Return False if it does not exist. May raise OSError."""
     return _write(directory / "cgroup.kill", "1")
 
 
 def destroy_cgroup(directory: Path) -> bool:
-    """Kill a cgroup's processes, and try to remove it. Repeat until it returns True. Raises OSError.
+    """Kill a cgroup's processes, and try to remove it. Repeat until it returns True. May raise OSError.
 
     Only an empty cgroup can be removed, and nothing can join it afterwards. So True proves that all processes have
     exited.

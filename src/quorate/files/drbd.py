@@ -132,7 +132,7 @@ def resource_name(minor: int) -> str:
 
 
 def disconnect_arguments(minor: int) -> tuple[str, ...]:
-    """Return the drbdsetup arguments that forcibly disconnect a device. Raises OSError.
+    """Return the drbdsetup arguments that forcibly disconnect a device. May raise OSError.
 
     A graceful disconnect would mark the standby as outdated, and let the primary continue writing alone.
     """

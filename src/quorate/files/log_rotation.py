@@ -22,7 +22,7 @@ def rotated_log_path(path: Path) -> Path:
 
 
 def limit_log_size(path: Path, max_bytes: int = MAX_LOG_BYTES) -> None:
-    """Copy a log to `rotated_log_path` and truncate it, if it exceeds `max_bytes`. Raises OSError."""
+    """Copy a log to `rotated_log_path` and truncate it, if it exceeds `max_bytes`. May raise OSError."""
     with path.open("r+b") as log:
         size = os.fstat(log.fileno()).st_size
         if size <= max_bytes:

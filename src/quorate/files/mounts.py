@@ -39,7 +39,7 @@ class Mount:
 
 
 def mount_of(path: Path, mountinfo: Path = MOUNTINFO_PATH) -> Mount:
-    """Return the mount that contains `path`, the topmost one if mounts are stacked. Raises OSError."""
+    """Return the mount that contains `path`, the topmost one if mounts are stacked. May raise OSError."""
     wanted = path.resolve()
     found: Mount | None = None
     for mount in all_mounts(mountinfo):
@@ -52,7 +52,7 @@ def mount_of(path: Path, mountinfo: Path = MOUNTINFO_PATH) -> Mount:
 
 
 def mounts_of_device(path: str, number: int, mountinfo: Path = MOUNTINFO_PATH) -> list[Mount]:
-    """Return all mounts of the block device with this canonical path and device number. Raises OSError.
+    """Return all mounts of the block device with this canonical path and device number. May raise OSError.
 
     btrfs mounts are matched by path, because btrfs reports an anonymous device number.
     """
@@ -69,7 +69,7 @@ def is_network_source(device: str) -> bool:
 
 
 def mounts_of_source(source: str, mountinfo: Path = MOUNTINFO_PATH) -> list[Mount]:
-    """Return all mounts of the network file system with this source. Raises OSError."""
+    """Return all mounts of the network file system with this source. May raise OSError."""
     return [mount for mount in all_mounts(mountinfo) if mount.source.rstrip("/") == source.rstrip("/")]
 
 
@@ -86,7 +86,7 @@ def is_in_fstab(point: str, fstab: Path = Path("/etc/fstab")) -> bool:
 
 
 def is_mounted_anywhere(source: str, processes: Path = Path("/proc")) -> bool:
-    """Return True if any process on this machine sees a mount of this network file system. Raises OSError.
+    """Return True if any process on this machine sees a mount of this network file system. May raise OSError.
 
     Other mount namespaces, for example those of containers, can keep a mount that this process does not see any more.
     """
@@ -128,7 +128,7 @@ def mounts_are_shared(mountinfo: Path = MOUNTINFO_PATH) -> bool:
 
 
 def all_mounts(mountinfo: Path = MOUNTINFO_PATH) -> Iterator[Mount]:
-    """Return every mount of this process's mount namespace. Raises OSError."""
+    """Return every mount of this process's mount namespace. May raise OSError."""
     for line in os.fsdecode(mountinfo.read_bytes()).split("\n")[:-1]:
         left, _, right = line.partition(" - ")
         number, parent, device, _, point, options = left.split(" ", 5)

@@ -49,7 +49,7 @@ class FileLocation:
 
     @property
     def path(self) -> str:
-        """Return the current canonical path, as the kernel shows it. Raises OSError."""
+        """Return the current canonical path, as the kernel shows it. May raise OSError."""
         return f"{os.readlink(f'/proc/self/fd/{self.directory}').rstrip('/')}/{self.name}"  # noqa: PTH115 - see above
 
 
@@ -60,7 +60,7 @@ def locate_file(
     """Resolve an absolute path to an open directory and a name, valid within the `with` block.
 
     With `follow`, a safe symlink in the last component is followed; otherwise the result is the symlink itself. With
-    `only_guarded`, reject a path in which others can replace any component. Raises OSError and UnsafePath.
+    `only_guarded`, reject a path in which others can replace any component. May raise OSError and UnsafePath.
     """
     walk = _Walk(path, only_guarded=only_guarded)
     try:
@@ -70,7 +70,7 @@ def locate_file(
 
 
 def open_regular(directory: int, name: str, flags: int, mode: int = 0o600) -> int:
-    """Open a regular file in a directory, without following symlinks or blocking. Raises OSError, UnsafePath."""
+    """Open a regular file in a directory, without following symlinks or blocking. May raise OSError, UnsafePath."""
     with contextlib.suppress(FileNotFoundError):  # checked before opening, because opening a device may have effects
         _require_regular(os.stat(name, dir_fd=directory, follow_symlinks=False), name)
     descriptor = os.open(name, flags | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, mode, dir_fd=directory)
@@ -83,7 +83,7 @@ def open_regular(directory: int, name: str, flags: int, mode: int = 0o600) -> in
 
 
 def write_file(directory: int, name: str, data: bytes, mode: int = 0o600, *, durable: bool = True) -> None:
-    """Atomically write `data` to the file `name` in an open directory. Raises OSError and UnsafePath.
+    """Atomically write `data` to the file `name` in an open directory. May raise OSError and UnsafePath.
 
     A symlink is replaced, not followed. Without `durable`, fsync is skipped: faster, but a power loss can lose the
     file.
@@ -112,7 +112,7 @@ def write_file(directory: int, name: str, data: bytes, mode: int = 0o600, *, dur
 
 
 def fsync_directory(path: str | os.PathLike[str] = ".", *, directory: int | None = None) -> None:
-    """Fsync a directory. A relative path is resolved from the descriptor `directory`. Raises OSError."""
+    """Fsync a directory. A relative path is resolved from the descriptor `directory`. May raise OSError."""
     descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC, dir_fd=directory)
     try:
         os.fsync(descriptor)
@@ -131,7 +131,7 @@ def try_fsync_directory(path: Path) -> None:
 
 
 def create_directory(path: Path, mode: int = 0o755) -> None:
-    """Durably create a directory and its missing parents. Raises OSError."""
+    """Durably create a directory and its missing parents. May raise OSError."""
     if not path.is_dir():
         create_directory(path.parent)
         path.mkdir(mode, exist_ok=True)
@@ -139,7 +139,7 @@ def create_directory(path: Path, mode: int = 0o755) -> None:
 
 
 def read_head(path: str, limit_bytes: int) -> bytes:
-    """Return the first `limit_bytes` of a regular file. Raises OSError, UnsafePath."""
+    """Return the first `limit_bytes` of a regular file. May raise OSError, UnsafePath."""
     with locate_file(path) as location:
         descriptor = open_regular(location.directory, location.name, os.O_RDONLY)
     with os.fdopen(descriptor, "rb") as file:
@@ -147,7 +147,7 @@ def read_head(path: str, limit_bytes: int) -> bytes:
 
 
 def read_tail(path: str, limit_bytes: int) -> bytes:
-    """Return the last `limit_bytes` of a regular file. Raises OSError, UnsafePath."""
+    """Return the last `limit_bytes` of a regular file. May raise OSError, UnsafePath."""
     with locate_file(path) as location:
         descriptor = open_regular(location.directory, location.name, os.O_RDONLY)
     with os.fdopen(descriptor, "rb") as file:
@@ -156,7 +156,7 @@ def read_tail(path: str, limit_bytes: int) -> bytes:
 
 
 def other_writers(directory: int, name: str = ".") -> str:
-    """Name who besides root can write to an open directory or an entry in it, or "" if nobody. Raises OSError."""
+    """Name who besides root can write to an open directory or an entry in it, or "" if nobody. May raise OSError."""
     status = os.stat(name, dir_fd=directory, follow_symlinks=False)
     if not _is_trusted(status.st_uid):
         return f"user {_name(status.st_uid)}"

@@ -104,7 +104,7 @@ def is_managed(process: Process, sentinel: int) -> bool | None:
 
 
 def send_signal(process: Process, number: int) -> None:
-    """Send a signal to a process. Safe against PID reuse. Raises OSError."""
+    """Send a signal to a process. Safe against PID reuse. May raise OSError."""
     with contextlib.suppress(ProcessLookupError):
         handle = os.pidfd_open(process.pid)
         try:

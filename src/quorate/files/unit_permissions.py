@@ -54,7 +54,7 @@ def install_drop_ins(members: Mapping[str, Iterable[str]]) -> bool:
     """Install systemd drop-ins that let only the cluster start these units, and remove those of all other units.
 
     `members` maps each unit to the related units, such as its sockets, that start and stop with it. Return True if a
-    drop-in changed, which takes effect after the next daemon-reload. Raises OSError.
+    drop-in changed, which takes effect after the next daemon-reload. May raise OSError.
     """
     wanted: dict[Path, str] = {}
     for unit, names in members.items():
@@ -67,7 +67,7 @@ def install_drop_ins(members: Mapping[str, Iterable[str]]) -> bool:
 
 
 def block_units() -> None:
-    """Keep the cluster's units from starting on this machine, which is leaving the cluster. Raises OSError.
+    """Keep the cluster's units from starting on this machine, which is leaving the cluster. May raise OSError.
 
     Otherwise the next boot would start the enabled units, although their services still run in the cluster.
     """
@@ -125,7 +125,7 @@ def stop_list_path(unit: str) -> Path:
 
 
 def write_stop_list(unit: str, members: Iterable[str]) -> None:
-    """Record the units that must be stopped, in this order, to stop the unit completely. Raises OSError."""
+    """Record the units that must be stopped, in this order, to stop the unit completely. May raise OSError."""
     STOP_LIST_DIRECTORY.mkdir(mode=0o755, parents=True, exist_ok=True)
     # The sentinel locks this file while it stops the unit. A user who could read it could take that lock first.
     with locate_file(str(stop_list_path(unit))) as location:
@@ -138,7 +138,7 @@ def permission_path(unit: str) -> Path:
 
 
 def allow_start(unit: str, cgroup: str) -> None:
-    """Allow systemd to start the unit. Raises OSError."""
+    """Allow systemd to start the unit. May raise OSError."""
     START_PERMISSION_DIRECTORY.mkdir(mode=0o755, parents=True, exist_ok=True)
     permission_path(unit).write_text(cgroup)
 
@@ -149,7 +149,7 @@ def forbid_start(unit: str) -> None:
 
 
 def kill_unit_and_forbid_start(unit: str, cgroup: str) -> int:
-    """Prevent a systemd unit from starting, and kill its processes until its cgroup is gone. Raises OSError.
+    """Prevent a systemd unit from starting, and kill its processes until its cgroup is gone. May raise OSError.
 
     Return a pidfd that becomes readable once the cgroup is gone, or -1 if it does not exist. One kill is not enough,
     because systemd can run more commands afterwards (ExecStopPost=).

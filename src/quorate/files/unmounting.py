@@ -25,7 +25,7 @@ _MS_PRIVATE: Final = ctypes.c_ulong(1 << 18)
 
 
 def with_submounts(mounts: Sequence[Mount]) -> list[Mount]:
-    """Return these mounts and all their submounts, children before parents. Raises OSError."""
+    """Return these mounts and all their submounts, children before parents. May raise OSError."""
     children: dict[int, list[Mount]] = {}
     for mount in all_mounts():
         children.setdefault(mount.parent, []).append(mount)
@@ -40,7 +40,7 @@ def with_submounts(mounts: Sequence[Mount]) -> list[Mount]:
 
 
 def unmount_all(mounts: Sequence[Mount], *, force: bool = False) -> list[str]:
-    """Unmount these mounts and their submounts. Return a message for each one that remains. Raises OSError.
+    """Unmount these mounts and their submounts. Return a message for each one that remains. May raise OSError.
 
     With `force`, the kernel does not wait for the server of a network file system among `mounts`.
     """
@@ -58,7 +58,7 @@ def unmount_all(mounts: Sequence[Mount], *, force: bool = False) -> list[str]:
 
 
 def _make_private(tree: Sequence[Mount]) -> None:
-    """Make shared mounts private, so that unmounts do not propagate outside the tree. Raises OSError.
+    """Make shared mounts private, so that unmounts do not propagate outside the tree. May raise OSError.
 
     After `mount --rbind /dev /srv/data/dev`, the kernel would unmount /dev/pts together with /srv/data/dev/pts.
     """

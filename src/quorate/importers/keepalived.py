@@ -48,7 +48,7 @@ MAX_PREEMPT_DELAY_S: Final = 1000
 
 
 def import_keepalived(text: str, name: str) -> ImportResult:
-    """Convert the keepalived.conf called `name` into a Quorate configuration and a report. Raises Refused."""
+    """Convert the keepalived.conf called `name` into a Quorate configuration and a report. May raise Refused."""
     root = parse_statements(text)
     report = ImportReport(root)
     drafts, instances = DraftConfiguration(report), root.all("vrrp_instance")

@@ -55,7 +55,7 @@ ALERT_AGENT_USER: Final = "hacluster"
 
 
 def import_pacemaker(data: bytes, name: str, find_type: ResourceTypeLookup) -> ImportResult:
-    """Convert the CIB file called `name` into a Quorate configuration and a report. Raises Refused."""
+    """Convert the CIB file called `name` into a Quorate configuration and a report. May raise Refused."""
     cib = parse_cib(data)
     reader = _ResourceReader(cib, find_type)
     drafts, report, options, constraints = reader.drafts, reader.drafts.report, reader.options, cib.first("constraints")

@@ -30,7 +30,7 @@ LOOP_RELEASE_TIMEOUT_S: Final = 10.0
 
 
 def mount(directory: Path) -> None:
-    """Mount a machine's disk image from `directory` on `MOUNT_POINT`. Create a missing image. Raises OSError.
+    """Mount a machine's disk image from `directory` on `MOUNT_POINT`. Create a missing image. May raise OSError.
 
     Call this in the machine's mount namespace, after an empty tmpfs has been mounted on /run.
     """
@@ -48,13 +48,13 @@ def mount(directory: Path) -> None:
 
 
 def sync() -> None:
-    """Flush this lab machine's file system at `MOUNT_POINT` to its disk. Raises OSError."""
+    """Flush this lab machine's file system at `MOUNT_POINT` to its disk. May raise OSError."""
     run("sync", "--file-system", str(MOUNT_POINT))
 
 
 @contextlib.contextmanager
 def simulate_power_loss(directory: Path, init_process: int) -> Iterator[None]:
-    """Drop the machine's unsynced data after the `with` block has killed its processes. Raises OSError.
+    """Drop the machine's unsynced data after the `with` block has killed its processes. May raise OSError.
 
     The file system is held open during the block, because an unmount would flush it. It is shut down only afterwards,
     so that no process can mistake a dropped write for a success.
@@ -75,7 +75,7 @@ def simulate_power_loss(directory: Path, init_process: int) -> Iterator[None]:
 
 @contextlib.contextmanager
 def open_root(device: str) -> Iterator[int]:
-    """Open the root directory of the ext4 on a device, wherever a machine has mounted it. Raises OSError."""
+    """Open the root directory of the ext4 on a device, wherever a machine has mounted it. May raise OSError."""
     with contextlib.ExitStack() as held:
         held.callback(os.close, mounted := file_systems.mount_detached(device, "ext4"))
         held.callback(os.close, top := os.open(".", os.O_RDONLY | os.O_CLOEXEC, dir_fd=mounted))

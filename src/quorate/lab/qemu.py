@@ -147,7 +147,7 @@ def set_disk_failing(machine_directory: Path, disk: str, *, failing: bool, runni
 def qmp_command(machine_directory: Path, name: str, /, **arguments: object) -> dict[str, Any]:
     """Send a QMP command to the machine whose directory is `machine_directory`, and return the result.
 
-    Raises LabError.
+    May raise LabError.
     """
     response: dict[str, Any] = {}
     try:

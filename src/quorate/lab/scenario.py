@@ -114,7 +114,7 @@ class Scenario:
         self.wait_until(f"{count} voters are up", lambda: self.has_voters_up(count), 60.0)
 
     def reset_failures(self) -> None:
-        """Reset the failure counts of all nodes. Raises LabError.
+        """Reset the failure counts of all nodes. May raise LabError.
 
         Otherwise a node's third failure within an hour would quarantine it (keep it out of the cluster).
         """

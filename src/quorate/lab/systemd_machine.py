@@ -38,7 +38,7 @@ _CONSOLES: Final = ("getty.target", "console-getty.service", "systemd-pstore.ser
 
 
 def create_root(machine: str, directory: Path) -> Path:
-    """Mount a lab machine's file systems, and return its root directory. Raises OSError.
+    """Mount a lab machine's file systems, and return its root directory. May raise OSError.
 
     Call this in the machine's mount namespace, after an empty tmpfs has been mounted on /run.
     """
@@ -66,7 +66,7 @@ def create_root(machine: str, directory: Path) -> Path:
 
 
 def start(root: Path, arguments: tuple[str, ...] = ()) -> NoReturn:
-    """Exec systemd with `root` as its root directory. Raises OSError.
+    """Exec systemd with `root` as its root directory. May raise OSError.
 
     `arguments` are kernel command line options that systemd reads.
     """

@@ -80,7 +80,7 @@ class VirtualMachineBackend(NamespaceBackend):
         self._switch.plug(machine)
 
     def wait_for_boot(self, machine: Machine) -> None:
-        """Wait until systemd has started all units of a node. Raises LabError."""
+        """Wait until systemd has started all units of a node. May raise LabError."""
         timeout_s = BOOT_TIMEOUT_S * self._hardware.slow
         deadline_s, output = time.monotonic() + timeout_s, "none"
         while (left_s := deadline_s - time.monotonic()) > 0:

@@ -127,7 +127,8 @@ MAX_READ_ATTEMPTS: Final = 3
 async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> ResponseOutcome:
     """Read from etcd, and send the read again whenever no response comes within `max_wait_s`.
 
-    Earlier attempts stay open and the first response wins, so that a slow etcd still serves reads. Raises StoreError.
+    Earlier attempts stay open and the first response wins, so that a slow etcd still serves reads. May raise
+    StoreError.
     """
 
     async def send(timeout_s: float) -> ResponseOutcome:
@@ -152,7 +153,7 @@ RESEND_AT_TIMEOUT_FRACTIONS: Final = (0.25, 0.35)
 
 
 async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> CommitResult:
-    """Execute an etcd transaction, and resend it if the response is slow. Raises StoreError.
+    """Execute an etcd transaction, and resend it if the response is slow. May raise StoreError.
 
     A request can be lost in a leader election. Only a compare-and-swap is resent, because it cannot be applied twice.
     """

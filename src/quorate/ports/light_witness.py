@@ -27,7 +27,7 @@ class LightWitness(Protocol):
         ...
 
     async def read(self) -> LightWitnessRecord | None:
-        """Return the witness record, or None if none was ever written. Raises WitnessLost.
+        """Return the witness record, or None if none was ever written. May raise WitnessLost.
 
         The share or object store may return a stale record from its cache. A `swap` based on it then changes nothing.
         """

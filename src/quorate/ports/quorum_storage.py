@@ -94,7 +94,7 @@ class QuorumStorageHandle(Protocol):
         ...
 
     async def renew(self, progress: RaftPosition) -> None:
-        """Increment the heartbeat counter on the quorum storage, to keep control of it. Raises StorageLost."""
+        """Increment the heartbeat counter on the quorum storage, to keep control of it. May raise StorageLost."""
         ...
 
     async def has_member(self, name: str) -> bool:
@@ -131,7 +131,7 @@ class QuorumStorage(Protocol):
         ...
 
     async def evidence(self) -> ClaimState:
-        """Read which node holds the quorum storage, and whether it is locked. Raises StorageLost."""
+        """Read which node holds the quorum storage, and whether it is locked. May raise StorageLost."""
         ...
 
     async def claim(
@@ -151,7 +151,7 @@ class QuorumStorage(Protocol):
         `unchanged_claim` is the previous holder's claim, which the caller has seen unchanged for longer than a lease
         period. Pass None if there is no claim, or if a free lock shows that the holder has died.
 
-        Raises StorageLost. Raises ClaimRefused if another node holds the storage, if the claim has changed, or if the
-        storage belongs to another cluster or is older than `newest`.
+        May raise StorageLost. Raises ClaimRefused if another node holds the storage, if the claim has changed, or if
+        the storage belongs to another cluster or is older than `newest`.
         """
         ...

@@ -26,5 +26,5 @@ class SecretKeys(Protocol):
         ...
 
     def open(self, secret: Secret, location: str) -> PropertyValue:
-        """Return the decrypted value of a secret. Raises DecryptionError."""
+        """Return the decrypted value of a secret. May raise DecryptionError."""
         ...

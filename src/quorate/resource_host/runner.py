@@ -73,7 +73,7 @@ class ResourceHostRunner:
     """The main object of a resource host process: dispatches the daemon's commands to resources, and sends reports."""
 
     def __init__(self, settings: HostSettings) -> None:
-        """Start the process helper, which launches programs. Raises OSError or BadLeasePage."""
+        """Start the process helper, which launches programs. May raise OSError or BadLeasePage."""
         self._settings = settings
         self._lease = lease = LeaseReader(settings.lease) if settings.lease is not None else None
         if lease is not None:

@@ -85,7 +85,7 @@ def _remove_stale_cgroups(parent: Path) -> None:
 
 
 def _kill_processes(cgroup: Path) -> int:
-    """Kill all processes in a cgroup except this one, and return their number. Raises OSError."""
+    """Kill all processes in a cgroup except this one, and return their number. May raise OSError."""
     pids_max = (cgroup / "pids.max").read_text()
     (cgroup / "pids.max").write_text("0")  # no process can fork meanwhile
     killed: set[int] = set()

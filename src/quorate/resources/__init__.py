@@ -76,7 +76,7 @@ def built_in_name(type_name: str) -> str:
 
 
 def find_type(type_name: str) -> type[ResourceType]:
-    """Return the class of a resource type, given its name, an alias or `module:Class`. Raise UnknownType.
+    """Return the class of a resource type, given its name, an alias or `module:Class`. May raise UnknownType.
 
     For a custom type, this imports third-party code, which could hang. So the daemon must not call it for custom types;
     only resource hosts and the CLI may.
@@ -92,7 +92,7 @@ def find_type(type_name: str) -> type[ResourceType]:
 
 
 def find_manifest(type_name: str) -> Manifest:
-    """Return the manifest (properties and capabilities) of a resource type. Raise UnknownType.
+    """Return the manifest (properties and capabilities) of a resource type. May raise UnknownType.
 
     The manifest of a custom type is read in a subprocess, which can take seconds.
     """

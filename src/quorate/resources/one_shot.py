@@ -7,7 +7,7 @@ from quorate.sdk.resource_type import Context
 
 
 async def run_one_shot(context: Context, program: Program, timeout_ms: int) -> CallEnd:
-    """Run a program in a temporary sandbox, and kill any processes that it leaves. Raise FacilityError."""
+    """Run a program in a temporary sandbox, and kill any processes that it leaves. May raise FacilityError."""
     sandbox = await context.processes.open_sandbox(lambda: None)
     try:
         return await sandbox.call(program, limit_ms=timeout_ms)

@@ -19,7 +19,7 @@ NOBODY_UID = 65_534
 
 
 def listen(port: int) -> socket.socket:
-    """Listen on all IPv4 addresses, and on all IPv6 addresses if the machine has IPv6. Raise OSError."""
+    """Listen on all IPv4 addresses, and on all IPv6 addresses if the machine has IPv6. May raise OSError."""
     has_ipv6 = socket.has_dualstack_ipv6()
     family = socket.AF_INET6 if has_ipv6 else socket.AF_INET
     return socket.create_server(("", port), family=family, backlog=MAX_CONNECTIONS, dualstack_ipv6=has_ipv6)

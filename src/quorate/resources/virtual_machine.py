@@ -184,7 +184,7 @@ class VirtualMachine(ResourceType):
             ) from problem
 
     async def _register_process(self, domain: str) -> None:
-        """Arrange for the VM's process to be killed if the lease expires. Raise ResourceFailed or HoldRefused."""
+        """Arrange for the VM's process to be killed if the lease expires. May raise ResourceFailed or HoldRefused."""
         if (process := await in_thread(qemu_process, domain)) is None:
             raise ResourceFailed(f"the process of the virtual machine {domain} is unknown")
         self._stopping = False

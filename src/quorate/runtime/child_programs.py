@@ -215,7 +215,7 @@ async def start_child_program(
     descriptors: tuple[int, ...] = (),
     line_bytes: int = 0,
 ) -> Process:
-    """Start a long-running subprocess that is killed if this process exits. Raises OSError.
+    """Start a long-running subprocess that is killed if this process exits. May raise OSError.
 
     Stop the child with `stop_child_program`. By default, it writes to `output`, or inherits stdout and stderr. A
     nonzero `line_bytes` connects pipes instead, and is the maximum line length.

@@ -106,7 +106,7 @@ class DirectHttpClient:
             self._unused.pop()[0].close()
 
     def send(self, request: HttpRequest) -> HttpResponse:
-        """Send a request and return the response. Raises NoResponse."""
+        """Send a request and return the response. May raise NoResponse."""
         content = bytearray()
         with self.stream(request, deadline_s=boot_time_s() + request.timeout_s) as (status, parts):
             while should_read_more(request, content) and (part := next(parts, None)) is not None:
@@ -115,7 +115,7 @@ class DirectHttpClient:
 
     @contextlib.contextmanager
     def stream(self, request: HttpRequest, deadline_s: float = float("inf")) -> Iterator[tuple[int, Iterator[bytes]]]:
-        """Stream a response: yield its status code and an iterator of chunks. Raises NoResponse."""
+        """Stream a response: yield its status code and an iterator of chunks. May raise NoResponse."""
         with _translate_errors(was_sent=False):
             connection = self._idle_connection() or self._connect(request)
         read_timeout_s, is_kept = request.read_timeout_s or request.timeout_s, False

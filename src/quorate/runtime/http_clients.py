@@ -54,7 +54,7 @@ class HttpClient:
         await self._http.aclose()
 
     async def send(self, request: HttpRequest) -> HttpResponse:
-        """Send a request and return the response. Raises NoResponse."""
+        """Send a request and return the response. May raise NoResponse."""
         import asyncio  # programs that use the blocking client do not load it
 
         content = bytearray()
@@ -69,7 +69,7 @@ class HttpClient:
 
     @contextlib.asynccontextmanager
     async def stream(self, request: HttpRequest) -> AsyncIterator[httpx2.Response]:
-        """Stream a response. No size limit applies, so the caller must enforce one. Raises NoResponse."""
+        """Stream a response. No size limit applies, so the caller must enforce one. May raise NoResponse."""
         connected = list[Any]()
 
         async def close_after_failed_handshake(event: str, details: Mapping[str, Any]) -> None:
@@ -96,7 +96,7 @@ class BlockingHttpClient:
         self._http.close()
 
     def send(self, request: HttpRequest) -> HttpResponse:
-        """Send a request and return the response. Raises NoResponse."""
+        """Send a request and return the response. May raise NoResponse."""
         content, previous = bytearray(), _deadline_s.set(boot_time_s() + request.timeout_s)
         try:
             with _translate_errors(), self._http.stream(**_options(request, _limit_reading)) as response:

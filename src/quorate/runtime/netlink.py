@@ -95,7 +95,7 @@ def parse_attribute_list(data: bytes) -> list[tuple[int, bytes]]:
 
 
 def pack_address(address: str) -> bytes:
-    """Return an IPv4 address as four bytes, or an IPv6 address as sixteen. Raises ValueError."""
+    """Return an IPv4 address as four bytes, or an IPv6 address as sixteen. May raise ValueError."""
     if ":" in address:
         return _bytes6(address)
     value = bytes(int(part) for part in address.split("."))

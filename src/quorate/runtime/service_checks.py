@@ -11,7 +11,7 @@ MIN_HTTP_ERROR_STATUS: Final = 400
 
 
 async def probe_http(url: str, timeout_s: float) -> str:
-    """Send a GET request. Return "" on success, or a message for an HTTP error status. Raises NoResponse."""
+    """Send a GET request. Return "" on success, or a message for an HTTP error status. May raise NoResponse."""
     from quorate.runtime.http_clients import HttpClient  # most resource hosts need no HTTP client
     from quorate.runtime.http_requests import HttpRequest
 
@@ -22,7 +22,7 @@ async def probe_http(url: str, timeout_s: float) -> str:
 
 
 async def probe_tcp(host: str, port: int) -> None:
-    """Open and close a TCP connection. The caller applies the timeout. Raises OSError."""
+    """Open and close a TCP connection. The caller applies the timeout. May raise OSError."""
     _, writer = await asyncio.open_connection(host, port)
     writer.close()
 

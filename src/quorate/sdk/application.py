@@ -110,7 +110,7 @@ class Cluster:
     def _request(
         self, method: str, path: str, body: bytes = b"", version: str = "", limit_s: float | None = ANSWER_LIMIT_S
     ) -> tuple[bytes, str]:
-        """Send a request. Return the response body and the key's version. Raises OSError or ClusterRefused."""
+        """Send a request. Return the response body and the key's version. May raise OSError or ClusterRefused."""
         connection = HTTPConnection("cluster")
         connection.sock = socket.socket(socket.AF_UNIX)
         with contextlib.closing(connection):

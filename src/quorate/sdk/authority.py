@@ -38,7 +38,7 @@ class Authority(Protocol):
     """Issues the TLS credentials of this node's replica of a resource, without contacting etcd or another node."""
 
     async def credentials(self, common_name: str) -> Credentials:
-        """Return this replica's current credentials, issued for `common_name`. Raises NoCredentials.
+        """Return this replica's current credentials, issued for `common_name`. May raise NoCredentials.
 
         The result changes only when the cluster rotates its keys, for example after an eviction. The call is cheap, so
         poll every second. If the result has changed, rewrite the files and reload the server.

@@ -181,7 +181,7 @@ class Sandbox(Protocol):
         """Run a program until it exits. Processes that it leaves in the background keep running.
 
         If it does not exit within `limit_ms`, it is killed with its process group. Its output is returned to the
-        caller. Raise CannotStart, CannotLimit or HoldRefused.
+        caller. May raise CannotStart, CannotLimit or HoldRefused.
         """
         ...
 
@@ -238,7 +238,7 @@ class Processes(Protocol):
         """Start a program that is killed if the node's lease expires.
 
         Return once the program is running. `on_end` is called once, in the event loop, when the program exits for any
-        reason. Raise CannotStart, CannotLimit or HoldRefused.
+        reason. May raise CannotStart, CannotLimit or HoldRefused.
         """
         ...
 
@@ -268,7 +268,7 @@ class Addresses(Protocol):
     async def protect(self, address: ServiceAddress) -> None:
         """Tie a virtual IP to the node's lease. Call this before `add`.
 
-        When the lease expires, nftables drops the address's packets, and the address is removed. Raise HoldRefused.
+        When the lease expires, nftables drops the address's packets, and the address is removed. May raise HoldRefused.
         """
         ...
 

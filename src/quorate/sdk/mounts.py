@@ -46,7 +46,7 @@ class Mounts(Protocol):
         """Record cluster-wide that this resource uses exactly these block devices. Call this before writing.
 
         Disks are identified by UUID. The claim lasts until the next call, or until the resource is deleted. Mounts left
-        over from an expired lease are removed. Raise DiskTaken, MountFailed, DeviceMissing or HoldRefused.
+        over from an expired lease are removed. May raise DiskTaken, MountFailed, DeviceMissing or HoldRefused.
         """
         ...
 
@@ -85,24 +85,25 @@ class Mounts(Protocol):
         """Flush the file system, and unmount it wherever it is mounted, including nested mounts.
 
         Signal the processes that use it to exit, and kill them after `grace_ms`. Return when nothing on this node uses
-        the device. Do nothing if this resource has not mounted it. Raise MountFailed.
+        the device. Do nothing if this resource has not mounted it. May raise MountFailed.
         """
         ...
 
     async def cut(self, device: str) -> None:
         """Block all writes to the file system immediately, and unmount it. Unflushed data can be lost.
 
-        Raise MountFailed.
+        May raise MountFailed.
         """
         ...
 
     async def hold_replicated_disk(self, minor: int) -> None:
-        """Have a DRBD device disconnected when the lease expires. Call this before setup. Raise HoldRefused."""
+        """Have a DRBD device disconnected when the lease expires. Call this before setup. May raise HoldRefused."""
         ...
 
     async def end_replicated_disk(self, minor: int) -> None:
         """Take a DRBD device down. If processes still use the device, kill them and make all further I/O fail.
 
-        A device that was in use stays in the kernel, diskless, until a later call finds it unused. Raise MountFailed.
+        A device that was in use stays in the kernel, diskless, until a later call finds it unused. May raise
+        MountFailed.
         """
         ...

@@ -20,9 +20,9 @@ class StoredValues(Protocol):
     """Reads and writes the resource's named values: at most 100 values, 16 KiB each and 64 KiB in total."""
 
     async def read(self, name: str) -> bytes | None:
-        """Return a value, or None if there is no such value. Raises NotStored."""
+        """Return a value, or None if there is no such value. May raise NotStored."""
         ...
 
     async def write(self, name: str, value: bytes | None) -> None:
-        """Write a value, or delete it if `value` is None. Raises NotStored."""
+        """Write a value, or delete it if `value` is None. May raise NotStored."""
         ...

@@ -39,17 +39,17 @@ class Units(Protocol):
         """Start the unit, and tie it to the node's lease. Return when systemd's start job has finished.
 
         A unit that is already running is not restarted. If the unit stops on its own, `on_end` is called once, in the
-        event loop, with the reason. Raise UnitFailed, UnitMissing or HoldRefused.
+        event loop, with the reason. May raise UnitFailed, UnitMissing or HoldRefused.
         """
         ...
 
     async def stop(self, unit: str) -> None:
-        """Stop the unit gracefully, and kill any remaining processes. Raise UnitFailed."""
+        """Stop the unit gracefully, and kill any remaining processes. May raise UnitFailed."""
         ...
 
     async def kill(self, unit: str) -> None:
         """Kill all processes of the unit immediately. Return when none is left.
 
-        If killing its processes would not stop the unit, run a normal stop instead. Raise UnitFailed.
+        If killing its processes would not stop the unit, run a normal stop instead. May raise UnitFailed.
         """
         ...

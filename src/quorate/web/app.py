@@ -409,7 +409,7 @@ class Console:
 async def _read_log(
     daemon: DaemonClient, session: str, resource: ResourceView, lines: int = MAX_LOG_PAGE_LINES
 ) -> ResourceLog:
-    """Return a resource's newest log lines. Raises RequestFailed."""
+    """Return a resource's newest log lines. May raise RequestFailed."""
     path = f"/v1/resources/{quote(resource.full_name, safe='')}/log"
     return await daemon.read(session, path, ResourceLog, limit=str(lines))
 

@@ -63,7 +63,7 @@ class DaemonClient:
         await self._http.aclose()
 
     async def read(self, session: str, path: str, kind: type[V], /, **query: str) -> V:
-        """Send a GET request and decode the response as `kind`. Raises RequestFailed."""
+        """Send a GET request and decode the response as `kind`. May raise RequestFailed."""
         return decode(await self._send(session, "GET", path, query=query), kind, "response")
 
     async def history(self, session: str, /, **query: str) -> PastChanges:
@@ -76,28 +76,28 @@ class DaemonClient:
     async def change(
         self, session: str, method: str, path: str, body: Mapping[str, object] | Value, /, **query: str
     ) -> ChangeResponse:
-        """Send a request that modifies the cluster, or previews the modification. Raises RequestFailed."""
+        """Send a request that modifies the cluster, or previews the modification. May raise RequestFailed."""
         changes = query.get("preview") != "true"
         response = await self._send(session, method, path, query=query, body=encode(body), changes=changes)
         return decode(response, ChangeResponse, "response")
 
     async def can_run(self, session: str, resource: NewResource) -> ResourcePreflightResponse:
-        """Run the preflight check for a new resource on its possible owners. Raises RequestFailed."""
+        """Run the preflight check for a new resource on its possible owners. May raise RequestFailed."""
         response = await self._send(session, "POST", "/v1/can-run", body=encode(preflight_request(resource)))
         return decode(response, ResourcePreflightResponse, "response")
 
     async def send_test(self, session: str, receiver: str) -> AlertTestResult:
-        """Send a test message from this node to an alert receiver. Raises RequestFailed."""
+        """Send a test message from this node to an alert receiver. May raise RequestFailed."""
         response = await self._send(session, "POST", f"/v1/alert-receivers/{quote(receiver, safe='')}/test")
         return decode(response, AlertTestResult, "response")
 
     async def create_token(self, session: str) -> NewTokenResponse:
-        """Create a join token for one machine. Raises RequestFailed."""
+        """Create a join token for one machine. May raise RequestFailed."""
         response = await self._send(session, "POST", "/v1/tokens", body=encode(TokenRequest()), changes=True)
         return decode(response, NewTokenResponse, "response")
 
     async def changes(self, session: str) -> AsyncIterator[StoreChange | None]:
-        """Yield None once connected, then an event for each change in the cluster database. Raises RequestFailed."""
+        """Yield None once connected, then an event for each change in the cluster database. May raise RequestFailed."""
         headers = {"authorization": f"Bearer {session}"}
         url = f"{DAEMON_URL}/v1/events?changes=true"
         request = HttpRequest(
@@ -115,11 +115,11 @@ class DaemonClient:
             raise RequestFailed(503, (error("daemon_unresponsive", problem=problem),)) from problem
 
     async def sign_in(self, request: SignInRequest) -> SignInResponse:
-        """Start a session. Raises RequestFailed."""
+        """Start a session. May raise RequestFailed."""
         return decode(await self._send("", "POST", SIGN_IN_PATH, body=encode(request)), SignInResponse, "response")
 
     async def sign_out(self, session: str) -> None:
-        """End a session. Raises RequestFailed."""
+        """End a session. May raise RequestFailed."""
         await self._send(session, "DELETE", SIGN_IN_PATH)
 
     async def _send(

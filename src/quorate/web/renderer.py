@@ -51,7 +51,7 @@ class Renderer:
         )
 
     async def summary(self, session: str) -> ClusterSummary:
-        """Return the cluster summary that every page shows. Raises RequestFailed."""
+        """Return the cluster summary that every page shows. May raise RequestFailed."""
         me = await self._daemon.read(session, "/v1/me", WhoAmI)  # the daemon authorizes the session
         status, forecast, incidents = await asyncio.gather(
             self._status_cache.read(session, me),

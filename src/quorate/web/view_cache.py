@@ -48,7 +48,7 @@ class ViewCache:
     async def read(self, session: str, me: WhoAmI, path: str, kind: type[V], /, **query: str) -> V:
         """Return an API response. Use the cached one if it is up to date, or if the rate limit forbids a request.
 
-        `me`, the response of `/v1/me`, tells the current revision of the cluster database. Raises RequestFailed.
+        `me`, the response of `/v1/me`, tells the current revision of the cluster database. May raise RequestFailed.
         """
         key = _key(path, query)
         entry = self._entries.get(key)
@@ -68,7 +68,7 @@ class ViewCache:
     async def read_allow_stale(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V:
         """Return the cached response of an expensive endpoint even if stale, and refresh it in the background.
 
-        Waits only if nothing is cached. Raises RequestFailed.
+        Waits only if nothing is cached. May raise RequestFailed.
         """
         key, entry = (path,), self._entries.get((path,))
         if entry is None or not entry.has_response:

@@ -18,7 +18,8 @@ from quorate.schema.configuration import Configuration
 MAX_NESTING_DEPTH: Final = 10
 """Maximum nesting depth of maps and lists. A valid configuration has at most 7."""
 MAX_VALUES_PER_FILE: Final = 150_000
-"""Maximum number of values in a file. A value with a long path is charged one extra per `PATH_LENGTH_PER_EXTRA_COST`."""
+"""Maximum number of values in a file. A value with a long path is charged one extra per
+`PATH_LENGTH_PER_EXTRA_COST`."""
 PATH_LENGTH_PER_EXTRA_COST: Final = 200
 MAX_FILE_PROBLEMS: Final = 50
 TAB: Final = "\t"

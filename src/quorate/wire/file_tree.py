@@ -36,7 +36,7 @@ def pack_tree(tree: FileTree) -> bytes:
 
 
 def unpack_tree(data: bytes, where: str) -> FileTree:
-    """Parse and validate the output of `pack_tree`. Raises CorruptData."""
+    """Parse and validate the output of `pack_tree`. May raise CorruptData."""
     plain = decompress(data, MAX_TREE_BYTES, where)
     if _has_too_many(plain):
         raise CorruptData(where, "it has too many files")

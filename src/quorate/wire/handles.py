@@ -157,7 +157,7 @@ def handle_to_json(holding: Handle) -> dict[str, object]:
 
 
 def handle_from_json(value: object) -> Handle:
-    """Parse the output of `handle_to_json`. Raises BadHandleMessage."""
+    """Parse the output of `handle_to_json`. May raise BadHandleMessage."""
     match value:
         case {"kind": "process", "pid": int(pid), "start_time_ticks": int(ticks)}:
             return ProcessHandle(pid, ticks)
@@ -204,7 +204,7 @@ def _to_json(message: HandleMessage) -> dict[str, object]:
 
 
 def decode(line: bytes) -> HandleMessage:
-    """Return the message in a line of JSON. Raises BadHandleMessage."""
+    """Return the message in a line of JSON. May raise BadHandleMessage."""
     try:
         value = json.loads(line)
     except (ValueError, RecursionError) as problem:
@@ -237,7 +237,7 @@ class HandleMessageDecoder:
         return bool(self._rest)
 
     def feed(self, data: bytes) -> list[HandleMessage]:
-        """Add received bytes and return the messages that are now complete. Raises BadHandleMessage."""
+        """Add received bytes and return the messages that are now complete. May raise BadHandleMessage."""
         *lines, self._rest = (self._rest + data).split(b"\n")
         if len(self._rest) > MAX_LINE_BYTES:
             raise BadHandleMessage("a line is too long")

@@ -451,7 +451,7 @@ class Decoder(Generic[Message]):
         self._rest = bytearray()
 
     def feed(self, data: bytes) -> list[Message]:
-        """Add received bytes and return the messages that are now complete, in order. Raises BadFrame."""
+        """Add received bytes and return the messages that are now complete, in order. May raise BadFrame."""
         self._rest += data
         messages: list[Message] = []
         while len(self._rest) >= _LENGTH.size:

@@ -59,7 +59,7 @@ def encode_token(token: JoinToken) -> str:
 
 
 def decode_token(token_text: str) -> JoinToken:
-    """Parse a token string. Raises BadToken."""
+    """Parse a token string. May raise BadToken."""
     text = "".join(token_text.split()).upper()
     try:
         raw = base64.b32decode(text + "=" * (-len(text) % 8))

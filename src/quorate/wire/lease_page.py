@@ -131,7 +131,7 @@ class LeaseWriter:
     def record_suspension(self, frozen_s: float, kept: Iterable[str]) -> None:
         """Publish how long resources were frozen while the node had no lease, and which ones resume (`kept`).
 
-        Raises OSError.
+        May raise OSError.
         """
         self._kept.write_text(" ".join(kept))
         self._write(replace(self._lease, suspended_s=self._lease.suspended_s + frozen_s))
@@ -151,7 +151,7 @@ class LeaseReader:
     """Reads the node's lease from shared memory. A read takes about 1 µs, so it can precede every action."""
 
     def __init__(self, path: Path) -> None:
-        """Map the lease page into memory. Raises FileNotFoundError and BadLeasePage."""
+        """Map the lease page into memory. May raise FileNotFoundError and BadLeasePage."""
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
         try:
             if os.fstat(descriptor).st_size < PAGE_BYTES:

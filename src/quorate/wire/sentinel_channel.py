@@ -346,7 +346,7 @@ _DECODERS: Final[dict[str, Callable[[dict[str, Any]], ToSentinel | ToDaemon]]] =
 
 
 def decode(line: bytes) -> ToSentinel | ToDaemon:
-    """Return the message in a line of JSON. Raises BadLine."""
+    """Return the message in a line of JSON. May raise BadLine."""
     try:
         kind, raw = json.loads(line)
         if kind not in _DECODERS:
@@ -368,7 +368,7 @@ class LineDecoder:
         return bool(self._rest)
 
     def feed(self, data: bytes) -> list[ToSentinel | ToDaemon]:
-        """Add received bytes and return the messages that are now complete. Raises BadLine."""
+        """Add received bytes and return the messages that are now complete. May raise BadLine."""
         self._rest += data
         if len(self._rest) > MAX_LINE_BYTES:
             raise BadLine("a line is too long")

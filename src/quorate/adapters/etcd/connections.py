@@ -62,7 +62,7 @@ class ConnectionPool:
         self._idle.clear()
 
     async def acquire(self, endpoint: str, timeout_s: float = math.inf) -> Connection:
-        """Acquire a connection for one request; release it with `release`. Raises NotSent."""
+        """Acquire a connection for one request; release it with `release`. May raise NotSent."""
         for answered in [one for one in self._late if one.is_reusable]:
             self._end_wait(answered)
         for number in range(len(self._idle) - 1, -1, -1):
@@ -141,7 +141,7 @@ class ConnectionPool:
     async def call(
         self, endpoint: str, path: str, message: bytes, *, timeout_s: float, with_leader: bool = True
     ) -> bytes:
-        """Make a unary gRPC call, and return the response message. Raises EtcdError."""
+        """Make a unary gRPC call, and return the response message. May raise EtcdError."""
         request_headers = build_headers(endpoint, path, with_leader=with_leader)
         headers, content = await self._exchange(endpoint, request_headers, frame_message(message), timeout_s)
         problem = grpc_error(headers)
@@ -152,7 +152,7 @@ class ConnectionPool:
         return content[_PREFIX_BYTES:]
 
     async def get(self, endpoint: str, path: str, timeout_s: float) -> str:
-        """GET a path from the member's HTTP server, and return the body. Raises EtcdError.
+        """GET a path from the member's HTTP server, and return the body. May raise EtcdError.
 
         Without TLS, etcd serves these paths only over HTTP/1.1.
         """

@@ -43,7 +43,7 @@ def data_file_path(data_dir: Path) -> Path:
 
 
 def read_applied_index(data_dir: Path) -> int:
-    """Return the index of the last Raft entry applied to the data file. Raises UnreadableDataFile."""
+    """Return the index of the last Raft entry applied to the data file. May raise UnreadableDataFile."""
     with _open_tree(data_file_path(data_dir)) as tree:
         return tree.unpack(_NUMBER, tree.values(tree.bucket(b"meta"))[_APPLIED])[0]
 
@@ -65,7 +65,7 @@ def has_mismatched_wal(data_dir: Path, member: str = "") -> bool:
 def copy_for_new_cluster(source: Path, target: Path) -> None:
     """Create the data directory `target` with the keys and revisions of `source`, but no members or WAL.
 
-    `etcdutl snapshot restore` makes the same changes. Raises UnreadableDataFile and OSError.
+    `etcdutl snapshot restore` makes the same changes. May raise UnreadableDataFile and OSError.
     """
     path = data_file_path(target)
     target.mkdir(mode=0o700)

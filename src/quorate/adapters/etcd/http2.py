@@ -64,7 +64,7 @@ class Connection(asyncio.Protocol):
 
     @classmethod
     async def open(cls, host: str, port: int, tls: ssl.SSLContext | None, reached: asyncio.Event) -> Connection:
-        """Connect to a server. Set the event `reached` as soon as TCP is connected. Raises OSError.
+        """Connect to a server. Set the event `reached` as soon as TCP is connected. May raise OSError.
 
         With `tls`, the server's certificate must match `host`, and `tls` must offer h2 by ALPN.
         """

@@ -139,7 +139,7 @@ def etcd_launch_command(settings: MemberSettings, binary: Path, version: str) ->
 
 
 def find_binary(environment: Mapping[str, str]) -> Path:
-    """Return the etcd binary: $QUORATE_ETCD, else the bundled one, else that in PATH. Raises EtcdBinaryNotFound."""
+    """Return the etcd binary: $QUORATE_ETCD, else the bundled one, else that in PATH. May raise EtcdBinaryNotFound."""
     named = environment.get(ETCD_BINARY_ENV_VAR)
     # `which` also checks that the file may be executed
     found = shutil.which(named or BUNDLED_BINARY)

@@ -79,12 +79,12 @@ class PeerClient:
         await asyncio.sleep(0)  # the event loop needs one more iteration to close the transports
 
     async def probe(self, address: str) -> PeerResponse:
-        """Check whether an etcd member runs at `host:port`. Raises PeerUnreachable."""
+        """Check whether an etcd member runs at `host:port`. May raise PeerUnreachable."""
         content, certificate = await self._get(f"https://{address}/version")
         return replace(parse_peer_response(content), certificate=certificate)
 
     async def members(self, url: str) -> tuple[Member, ...]:
-        """Return the members that the peer at `url` lists. Raises PeerUnreachable."""
+        """Return the members that the peer at `url` lists. May raise PeerUnreachable."""
         content, _ = await self._get(f"{url.rstrip('/')}/members")
         return parse_members(content, url)
 
@@ -130,7 +130,7 @@ def parse_versions(body: bytes) -> tuple[str, str]:
 
 
 def parse_members(body: bytes, where: str) -> tuple[Member, ...]:
-    """Parse a `/members` response. Raises PeerUnreachable."""
+    """Parse a `/members` response. May raise PeerUnreachable."""
     try:
         listed = _LIST.decode(body)
     except DECODING_ERRORS as problem:

@@ -59,7 +59,7 @@ def encode(message: Message) -> bytes:
 
 
 def decode(data: bytes, kind: type[MessageT]) -> MessageT:
-    """Parse `data` as a message of type `kind`. Raises ValueError."""
+    """Parse `data` as a message of type `kind`. May raise ValueError."""
     try:
         return _decode(data, kind, 0, len(data))
     except (IndexError, TypeError) as error:  # truncated, or a required field is missing

@@ -155,7 +155,7 @@ class _PacketSocket:
         return (name, hardware) == (self._interface_name, self.hardware)
 
     def send(self, packet: bytes) -> None:
-        """Send a packet. Raises OSError."""
+        """Send a packet. May raise OSError."""
         self._socket.send(packet)
 
     @contextmanager

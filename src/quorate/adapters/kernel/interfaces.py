@@ -104,7 +104,7 @@ class RouteSocket:
         self._socket.close()
 
     def promote_secondaries(self, interface_index: int) -> None:
-        """Enable promote_secondaries on an interface. Raises OSError.
+        """Enable promote_secondaries on an interface. May raise OSError.
 
         By default, deleting the primary address of a subnet deletes its secondary addresses too.
         """
@@ -208,7 +208,7 @@ class NetworkChangeSocket:
 
 
 def delete_address(interface_index: int, address: str, prefix_length: int) -> bool:
-    """Remove an IP address from an interface. Return False if it was not there. Raises OSError."""
+    """Remove an IP address from an interface. Return False if it was not there. May raise OSError."""
     with contextlib.closing(RouteSocket()) as route:
         return route.delete_address(InterfaceAddress(interface_index, address, prefix_length))
 

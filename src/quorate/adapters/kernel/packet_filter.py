@@ -37,7 +37,7 @@ class AddressGuardRefused(AddressGuardError):
 
 class _FilterTable:
     def __init__(self, table: str) -> None:
-        """Open a netfilter netlink socket. Raises AddressGuardRefused."""
+        """Open a netfilter netlink socket. May raise AddressGuardRefused."""
         self._table = table
         try:
             self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, _NETLINK_NETFILTER)
@@ -55,7 +55,7 @@ class _FilterTable:
             self._try_commit([rules.build_delete_table_message(self._table, family)])
 
     def _try_commit(self, entries: Iterable[rules.BatchMessage]) -> bool:
-        """Commit an nftables batch. Return False if the kernel reports ENOENT. Raises AddressGuardRefused."""
+        """Commit an nftables batch. Return False if the kernel reports ENOENT. May raise AddressGuardRefused."""
         try:
             self._commit(entries)
         except AddressGuardMissing:
@@ -92,7 +92,7 @@ class AddressGuard(_FilterTable):
     """Manages the nftables filter that blocks this node's virtual IPs unless its lease is valid."""
 
     def __init__(self, table: str = DEFAULT_NFT_TABLE) -> None:
-        """Open a netfilter netlink socket. Raises AddressGuardRefused."""
+        """Open a netfilter netlink socket. May raise AddressGuardRefused."""
         super().__init__(table)
         self._families: tuple[int, ...] = rules.NFT_FAMILIES
         """The nftables families that the guard covers. Without kernel support for ip6, IPv6 cannot be protected."""
@@ -100,7 +100,7 @@ class AddressGuard(_FilterTable):
     def install(self) -> None:
         """Create the nftables tables, sets and rules of the virtual IP filter, keeping existing set elements.
 
-        Raises AddressGuardRefused.
+        May raise AddressGuardRefused.
         """
         self._commit(rules.build_install_messages(self._table, rules.IPV4_FAMILIES))
         try:
@@ -111,7 +111,7 @@ class AddressGuard(_FilterTable):
     def renew(self, timeout_ms: int) -> None:
         """Let traffic of the virtual IPs pass for the next `timeout_ms`.
 
-        Raises AddressGuardMissing, AddressGuardRefused.
+        May raise AddressGuardMissing, AddressGuardRefused.
         """
         if timeout_ms <= 0:
             self.revoke()
@@ -125,7 +125,7 @@ class AddressGuard(_FilterTable):
                 self._commit([rules.build_lease_grant(self._table, family, timeout_ms)])
 
     def revoke(self) -> None:
-        """Block all traffic of the virtual IPs immediately. Raises AddressGuardMissing, AddressGuardRefused."""
+        """Block all traffic of the virtual IPs immediately. May raise AddressGuardMissing, AddressGuardRefused."""
         missing = [
             family
             for family in self._families
@@ -137,7 +137,7 @@ class AddressGuard(_FilterTable):
     def protect(self, address: str) -> None:
         """Filter an address, so that it is blocked while the node has no lease.
 
-        Raises AddressGuardMissing, AddressGuardRefused.
+        May raise AddressGuardMissing, AddressGuardRefused.
         """
         self._commit(
             [rules.build_add_ip_message(self._table, family, address) for family in rules.nft_families_of(address)]
@@ -149,7 +149,7 @@ class AddressGuard(_FilterTable):
             self._try_commit([rules.build_remove_ip_message(self._table, family, address)])
 
     def list_protected(self) -> tuple[str, ...]:
-        """Return the virtual IPs in the nftables filter. Raises AddressGuardMissing, AddressGuardRefused."""
+        """Return the virtual IPs in the nftables filter. May raise AddressGuardMissing, AddressGuardRefused."""
         found: list[str] = []
         for family in set(self._families) - {rules.NFPROTO_ARP}:  # `arp` guards the same addresses as `ip`
             for message in self._exchange(rules.build_dump_request(self._table, family), until_done=True):
@@ -164,7 +164,7 @@ class IsolationFilter(_FilterTable):
     """Temporarily blocks all traffic from and to some addresses. The kernel lifts the block by timeout."""
 
     def block(self, addresses: Iterable[str], timeout_ms: int) -> None:
-        """Block all traffic from and to the addresses for `timeout_ms`. Atomic. Raises AddressGuardRefused."""
+        """Block all traffic from and to the addresses for `timeout_ms`. Atomic. May raise AddressGuardRefused."""
         self.remove()
         known = list(addresses)
         entries: list[rules.BatchMessage] = []

@@ -13,7 +13,7 @@ RETRANSMIT_INTERVAL_S: Final = 0.5
 
 
 async def ping(address: str) -> None:
-    """Wait for an echo reply from the address. The caller applies the timeout. Raises OSError."""
+    """Wait for an echo reply from the address. The caller applies the timeout. May raise OSError."""
     family, *_, target = socket.getaddrinfo(address, 0, flags=socket.AI_NUMERICHOST)[0]
     protocol, request, reply = (
         (socket.IPPROTO_ICMP, 8, 0) if family == socket.AF_INET else (socket.IPPROTO_ICMPV6, 128, 129)

@@ -44,7 +44,7 @@ class StaticRoute:
 
 
 def list_static_routes() -> list[StaticRoute] | None:
-    """Return the static routes of all tables, or None if there are more than MAX_ROUTES routes. Raises OSError."""
+    """Return the static routes of all tables, or None if there are more than MAX_ROUTES routes. May raise OSError."""
     with contextlib.closing(RouteSocket()) as kernel:
         listed = list(
             itertools.islice(kernel.request(_GET_ROUTE, netlink.NLM_F_DUMP, bytes(_HEADER.size)), MAX_ROUTES + 1)
@@ -78,7 +78,7 @@ def _without_states(next_hops: bytes) -> bytes:
 
 
 def restore_routes(routes: Iterable[StaticRoute]) -> None:
-    """Add routes again. Skip those that exist, and those whose source or interface is gone. Raises OSError."""
+    """Add routes again. Skip those that exist, and those whose source or interface is gone. May raise OSError."""
     with contextlib.closing(RouteSocket()) as kernel:
         for route in sorted(routes, key=lambda one: -one.request[_SCOPE_AT]):  # the route to a gateway comes first
             how = netlink.NLM_F_REPLACE if route.request[_FAMILY_AT] == socket.AF_INET6 else netlink.NLM_F_APPEND

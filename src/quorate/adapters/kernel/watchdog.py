@@ -35,15 +35,15 @@ class Watchdog(Protocol):
     """A watchdog, which resets the machine if it is armed and not pinged in time."""
 
     def arm(self, timeout_s: int) -> float:
-        """Arm the watchdog and return its actual timeout in seconds. Raises WatchdogUnusable, OSError."""
+        """Arm the watchdog and return its actual timeout in seconds. May raise WatchdogUnusable, OSError."""
         ...
 
     def signal(self) -> None:
-        """Ping the watchdog, which restarts its timeout. Raises OSError."""
+        """Ping the watchdog, which restarts its timeout. May raise OSError."""
         ...
 
     def disarm(self) -> None:
-        """Disarm the watchdog. Raises OSError."""
+        """Disarm the watchdog. May raise OSError."""
         ...
 
 
@@ -56,7 +56,7 @@ class DeviceWatchdog:
         self._device = -1
 
     def arm(self, timeout_s: int) -> float:
-        """Open the device, set its timeout and read it back. Raises WatchdogUnusable, OSError."""
+        """Open the device, set its timeout and read it back. May raise WatchdogUnusable, OSError."""
         number = self._path.stat().st_rdev  # the path can be a link, or have any name
         description = (
             "class/watchdog/watchdog0"
@@ -91,11 +91,11 @@ class DeviceWatchdog:
         return float(number[0])
 
     def signal(self) -> None:
-        """Ping the watchdog by writing one byte. Raises OSError."""
+        """Ping the watchdog by writing one byte. May raise OSError."""
         os.write(self._device, b"\0")
 
     def disarm(self) -> None:
-        """Disarm the watchdog by a magic close, even if a previous process armed it. Raises OSError."""
+        """Disarm the watchdog by a magic close, even if a previous process armed it. May raise OSError."""
         device = self._device if self._device >= 0 else os.open(self._path, os.O_WRONLY | os.O_CLOEXEC)
         self._device = -1
         try:

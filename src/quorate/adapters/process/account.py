@@ -25,12 +25,12 @@ class Account:
 
     @classmethod
     def lookup(cls, name: str) -> Account:
-        """Return the account with this user name. Raises KeyError."""
+        """Return the account with this user name. May raise KeyError."""
         found = pwd.getpwnam(name)
         return cls(name, found.pw_dir, found.pw_uid, found.pw_gid)
 
     def become(self) -> None:
-        """Drop privileges to this user permanently. Raises OSError."""
+        """Drop privileges to this user permanently. May raise OSError."""
         if os.geteuid() == 0:
             os.initgroups(self.name, self.gid)
             os.setgid(self.gid)

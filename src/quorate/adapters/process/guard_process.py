@@ -33,7 +33,7 @@ _ORIGINAL: Final = ".machine"
 
 
 def hide_logind() -> None:
-    """Hide systemd-logind from pam_systemd by mounting over /run/systemd. Raises OSError.
+    """Hide systemd-logind from pam_systemd by mounting over /run/systemd. May raise OSError.
 
     Call this in a new mount namespace. New mounts below /run then no longer propagate to the parent namespace.
     """

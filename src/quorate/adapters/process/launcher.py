@@ -272,7 +272,7 @@ class Launcher:
     async def call(
         self, sandbox: Sandbox, launch: LaunchSpec, timeout_s: float, on_line: Callable[[str], None]
     ) -> tuple[ExitStatus | None, str]:
-        """Run a program to completion in a sandbox, and return its exit status and output. Raises LaunchFailed.
+        """Run a program to completion in a sandbox, and return its exit status and output. May raise LaunchFailed.
 
         After `timeout_s`, the program's process group is killed and the status is None. If the program leaves
         background processes behind, they keep running, and their output goes to `on_line`.

@@ -127,7 +127,7 @@ class MachineSandbox(Sandbox):
 
 
 async def open_machine_sandbox(helper: ProcessHelper, parent: Path) -> MachineSandbox:
-    """Create a sandbox in a new cgroup below `parent`, without a PID namespace. Raises LaunchFailed."""
+    """Create a sandbox in a new cgroup below `parent`, without a PID namespace. May raise LaunchFailed."""
     directory = parent / f"{RESOURCE_CGROUP_PREFIX}{uuid.uuid4().hex[:12]}"
 
     def create(helper: ProcessHelper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:

@@ -65,7 +65,7 @@ def _search_children(parents: set[int]) -> list[int]:
 
 
 def start_time_ticks(pid: int) -> int:
-    """Return a process's start time in clock ticks since boot, which detects PID reuse. Raises OSError."""
+    """Return a process's start time in clock ticks since boot, which detects PID reuse. May raise OSError."""
     return int(stat_fields(pid)[19])
 
 

@@ -44,7 +44,7 @@ class SandboxNamespaces:
     def run_inside(
         self, init_process: int, action: Callable[[], object], report: Callable[[OSError], object] = lambda _: None
     ) -> None:
-        """Fork a child that enters a sandbox, runs `action` and exits. Raises OSError.
+        """Fork a child that enters a sandbox, runs `action` and exits. May raise OSError.
 
         `init_process` is the pidfd of the sandbox's init process. The child calls `report` if it gets an OSError.
         """
@@ -88,7 +88,7 @@ def _run_and_exit(action: Callable[[], object], report: Callable[[OSError], obje
 def start_program(
     request: StartProgram, namespaces: SandboxNamespaces, init_process: int, wake: int, report: int, output: int
 ) -> None:
-    """Start a program in the sandbox whose init process has the pidfd `init_process`. Raises OSError.
+    """Start a program in the sandbox whose init process has the pidfd `init_process`. May raise OSError.
 
     The pipe `report` gets one line with the program's PID inside the sandbox, and is closed on exec. If the start
     fails, a second line names the failed step and the reason.
@@ -106,7 +106,7 @@ def start_program(
 def start_program_in_cgroup(
     request: StartProgram, namespaces: SandboxNamespaces, guard: int, status: int, report: int, output: int
 ) -> None:
-    """Start a program in a cgroup-based sandbox, whose guard process has the pidfd `guard`. Raises OSError.
+    """Start a program in a cgroup-based sandbox, whose guard process has the pidfd `guard`. May raise OSError.
 
     The program's parent stays outside the sandbox, and writes the PID and exit status to `status`. `report` works as in
     `start_program`.
@@ -130,7 +130,7 @@ def start_program_in_cgroup(
 def start_program_below_subreaper(
     request: StartProgram, init_process: int, status: int, report: int, output: int
 ) -> None:
-    """Start a program as the child of a new subreaper, in a sandbox without namespaces. Raises OSError.
+    """Start a program as the child of a new subreaper, in a sandbox without namespaces. May raise OSError.
 
     `status` and `report` work as in `start_program_in_cgroup`.
     """
@@ -168,7 +168,7 @@ def _close_all_but(*kept: int) -> None:
 
 
 def send_signals(request: SendSignals, namespaces: SandboxNamespaces, init_process: int) -> None:
-    """Signal processes in the sandbox whose init process has the pidfd `init_process`. Raises OSError."""
+    """Signal processes in the sandbox whose init process has the pidfd `init_process`. May raise OSError."""
 
     def kill() -> None:
         for number in request.signals:

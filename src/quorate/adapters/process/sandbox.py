@@ -74,7 +74,7 @@ class Sandbox:
         self._helper.send(AdoptSandbox(self.pid), (os.dup(self._handle),))
 
     async def start(self, program: StartProgram, output: int) -> tuple[int, asyncio.Future[int | None]]:
-        """Start a program, and return its PID in the sandbox and a future for its exit code. Raises LaunchFailed.
+        """Start a program, and return its PID in the sandbox and a future for its exit code. May raise LaunchFailed.
 
         The exit code is negative if a signal killed the program, and None if the whole sandbox was killed.
         """
@@ -192,7 +192,7 @@ SandboxT = TypeVar("SandboxT", bound=Sandbox)
 async def open_sandbox(
     helper: ProcessHelper, request: OpenSandbox, factory: Callable[[ProcessHelper, int, int, int], SandboxT]
 ) -> SandboxT:
-    """Create a sandbox and its init process. `factory` is the sandbox class or factory. Raises LaunchFailed."""
+    """Create a sandbox and its init process. `factory` is the sandbox class or factory. May raise LaunchFailed."""
     # On cancellation the init process may already exist. So finish the start, then kill it.
     opening = start_task(_open(helper, request, factory), "new sandbox", raises=Exception)
     try:

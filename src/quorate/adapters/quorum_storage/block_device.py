@@ -155,7 +155,7 @@ class BlockDeviceStorage:
         newest: RaftPosition,
         known: bool = False,
     ) -> ReservedDevice:
-        """Take or preempt the SCSI reservation, and mount the quorum disk. Raises ClaimRefused and StorageLost.
+        """Take or preempt the SCSI reservation, and mount the quorum disk. May raise ClaimRefused and StorageLost.
 
         The claim is refused if the disk's data belongs to another cluster, or is older than the Raft position `newest`.
         """
@@ -315,7 +315,7 @@ class ReservedDevice:
 
 
 def _parse_record(block: bytes) -> tuple[StorageClaim, bool] | None:
-    """Parse the record of the disk's holder. Return None if it was never written. Raises ClaimRefused."""
+    """Parse the record of the disk's holder. Return None if it was never written. May raise ClaimRefused."""
     try:
         return claim_block.decode(block)
     except claim_block.CorruptClaimBlock as problem:

@@ -39,7 +39,7 @@ def encode(claim: StorageClaim, *, yielded: bool) -> bytes:
 def decode(block: bytes) -> tuple[StorageClaim, bool] | None:
     """Parse the record of the quorum storage's holder. Return the record, and True if the storage was released.
 
-    Return None if the block was never written. Raises CorruptClaimBlock.
+    Return None if the block was never written. May raise CorruptClaimBlock.
     """
     if not block.strip(b"\0"):
         return None

@@ -55,7 +55,7 @@ class DirectoryStorage:
         return await self.worker.run(self._check)
 
     async def evidence(self) -> ClaimState:
-        """Return which node has claimed the quorum directory, and whether it is locked. Raises StorageLost."""
+        """Return which node has claimed the quorum directory, and whether it is locked. May raise StorageLost."""
         return await self.worker.run(self._evidence)
 
     async def claim(
@@ -69,7 +69,7 @@ class DirectoryStorage:
     ) -> LockedDirectory:
         """Lock the quorum directory, check its data, and record this node as its holder.
 
-        Raises ClaimRefused and StorageLost.
+        May raise ClaimRefused and StorageLost.
         """
         wanted = StorageClaim(cluster, node, secrets.token_hex(8), 0, RaftPosition())
         taken: list[int] = []
@@ -195,7 +195,7 @@ class DirectoryStorage:
     def read_claim(self) -> tuple[StorageClaim, bool] | None:
         """Read the record of the quorum storage's holder. Return it, and True if the storage was released.
 
-        Return None if there is no record. Raises OSError and CorruptClaimBlock.
+        Return None if there is no record. May raise OSError and CorruptClaimBlock.
         """
         for attempt in range(CLAIM_READ_ATTEMPTS):
             try:
@@ -210,7 +210,7 @@ class DirectoryStorage:
         return None
 
     def write_claim(self, claim: StorageClaim, *, yielded: bool, is_first: bool = False) -> None:
-        """Write and fsync the file that records the holder of the quorum storage. Raises OSError.
+        """Write and fsync the file that records the holder of the quorum storage. May raise OSError.
 
         A missing file is created only if `is_first` is True, because it can also mean that the storage was unmounted.
         """
@@ -239,7 +239,7 @@ class LockedDirectory:
         return (self._lock,) if self._lock >= 0 else ()
 
     async def renew(self, progress: RaftPosition) -> None:
-        """Increment the renewal counter in the claim file, so that no other node takes over. Raises StorageLost."""
+        """Increment the renewal counter in the claim file, so that no other node takes over. May raise StorageLost."""
         renewed = replace(self.claim, renewal=self.claim.renewal + 1, progress=max(progress, self.claim.progress))
         await self._write(renewed, yielded=False)
         self.claim = renewed

@@ -29,7 +29,7 @@ class DiskFileSystem:
         self.descriptors: tuple[int, ...] = ()
 
     def problems(self) -> tuple[Problem, ...]:
-        """Return problems if the device has no suitable file system, or is already mounted. Raises OSError."""
+        """Return problems if the device has no suitable file system, or is already mounted. May raise OSError."""
         found = []
         if (kind := self._probe_fs_type()) not in file_systems.SHUTDOWN_CAPABLE_FS_TYPES:
             has = kind or "no file system"
@@ -46,7 +46,7 @@ class DiskFileSystem:
             raise OSError(f"{self._device} {use}")
 
     def attach(self) -> str:
-        """Mount the file system of an unused device, and return its root directory. Raises OSError."""
+        """Mount the file system of an unused device, and return its root directory. May raise OSError."""
         self.require_unused()  # otherwise the kernel would reuse the existing superblock and its stale cache
         kind = self._probe_fs_type()
         if kind not in file_systems.SHUTDOWN_CAPABLE_FS_TYPES:
@@ -69,12 +69,12 @@ class DiskFileSystem:
         os.close(mount)
 
     def read_progress(self) -> bytes:
-        """Return the stored record of the etcd member's Raft term and index, or b"" if none. Raises OSError."""
+        """Return the stored record of the etcd member's Raft term and index, or b"" if none. May raise OSError."""
         path = self._root() / RAFT_PROGRESS_FILE
         return path.read_bytes() if path.exists() else b""
 
     def write_progress(self, block: bytes) -> None:
-        """Replace and fsync the record of the etcd member's Raft term and index. Raises OSError."""
+        """Replace and fsync the record of the etcd member's Raft term and index. May raise OSError."""
         is_first = not (self._root() / RAFT_PROGRESS_FILE).exists()
         (self._root() / "member").mkdir(mode=0o700, exist_ok=True)
         descriptor = os.open(self._root() / RAFT_PROGRESS_FILE, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)

@@ -21,7 +21,7 @@ T = TypeVar("T")
 def open_light_witness(
     kind: LightWitnessKind, path: str, cluster: str, *, credentials: Path, timeout_s: float
 ) -> LightWitness:
-    """Return the adapter for a file share, S3 or Azure witness, without contacting it. Raises Refused.
+    """Return the adapter for a file share, S3 or Azure witness, without contacting it. May raise Refused.
 
     `credentials` is the path of the file with the S3 or Azure credentials. The adapter's operations raise WitnessLost
     after `timeout_s`.

@@ -53,7 +53,7 @@ class ObjectStoreWitness:
         return tuple(problems)
 
     async def read(self) -> LightWitnessRecord | None:
-        """Return the witness record from the object store, or None if there is none. Raises WitnessLost."""
+        """Return the witness record from the object store, or None if there is none. May raise WitnessLost."""
         try:
             found = await self._bucket.get(self._name)
             return self._record(found)
@@ -61,7 +61,7 @@ class ObjectStoreWitness:
             raise WitnessLost(str(lost)) from lost
 
     async def swap(self, expected: LightWitnessRecord | None, wanted: LightWitnessRecord) -> bool:
-        """Compare-and-swap the witness record. Return True if it was replaced. Raises WitnessLost."""
+        """Compare-and-swap the witness record. Return True if it was replaced. May raise WitnessLost."""
         try:
             async with asyncio.timeout(self._timeout_s):
                 found = await self._bucket.get(self._name)
@@ -94,7 +94,7 @@ class ObjectStoreWitness:
     # Testing conditional writes
 
     async def _test_conditional_writes(self, trial: str) -> str:
-        """Return a description of the first failing conditional-write test, or "". Raises BucketUnavailable."""
+        """Return a description of the first failing conditional-write test, or "". May raise BucketUnavailable."""
         if await self._bucket.get(trial) is not None:
             return "read an object that does not exist"
         first = await self._bucket.put(trial, b"first", replaces=None)

@@ -47,14 +47,14 @@ class FileShareWitness:
             return (error("witness_share_unusable", where="share", problem=lost),)
 
     async def read(self) -> LightWitnessRecord | None:
-        """Return the newest version of the witness record, or None if there is none. Raises WitnessLost."""
+        """Return the newest version of the witness record, or None if there is none. May raise WitnessLost."""
         try:
             return await self._worker.run(self._read)
         except StorageLost as lost:
             raise WitnessLost(str(lost)) from lost
 
     async def swap(self, expected: LightWitnessRecord | None, wanted: LightWitnessRecord) -> bool:
-        """Compare-and-swap the witness record. Return False if another node changed it. Raises WitnessLost."""
+        """Compare-and-swap the witness record. Return False if another node changed it. May raise WitnessLost."""
         try:
             return await self._worker.run(lambda: self._swap(expected, wanted))
         except StorageLost as lost:

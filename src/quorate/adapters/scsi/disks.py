@@ -51,7 +51,7 @@ class Disk(Protocol):
         ...
 
     def wait_for_writes(self) -> None:
-        """Wait until all of this machine's pending writes to the disk have completed. Raises OSError."""
+        """Wait until all of this machine's pending writes to the disk have completed. May raise OSError."""
         ...
 
     def close(self) -> None:
@@ -64,7 +64,7 @@ class DiskNotReservable(OSError):
 
 
 def open_disk(disk: str, *, timeout_s: float, exclusive: bool = False) -> Disk:
-    """Open a whole disk, with `timeout_s` as the SCSI command timeout. Raises DiskNotReservable and OSError.
+    """Open a whole disk, with `timeout_s` as the SCSI command timeout. May raise DiskNotReservable and OSError.
 
     With `exclusive`, the open fails if this machine is using the disk. Do not keep the disk open for long: a new iSCSI
     login creates a new device under the same name.
@@ -79,7 +79,7 @@ def open_disk(disk: str, *, timeout_s: float, exclusive: bool = False) -> Disk:
 def multipath_paths(disk: str, sysfs_path: Path) -> list[Path] | None:
     """Return the sysfs directories of a multipath disk's paths, or None for a single-path disk.
 
-    `sysfs_path` is the disk's own sysfs directory. Raises DiskNotReservable.
+    `sysfs_path` is the disk's own sysfs directory. May raise DiskNotReservable.
     """
     mapping = _dm_uuid(sysfs_path)
     if (sysfs_path / "partition").exists() or mapping.startswith("part"):

@@ -113,7 +113,7 @@ class _Proxy:
 
 
 def serve_jobs(connection: socket.socket) -> None:
-    """In a worker process, run jobs until the daemon closes the socket. Raises MemoryError."""
+    """In a worker process, run jobs until the daemon closes the socket. May raise MemoryError."""
     _to_daemon.set(channel := _Channel(connection))
     with contextlib.suppress(ChannelClosed):
         while True:
@@ -123,7 +123,7 @@ def serve_jobs(connection: socket.socket) -> None:
 async def submit_job(connection: socket.socket, job: Callable[[], object]) -> CallOutcome:
     """Run a job in a worker process, handle the job's callbacks to the daemon, and return its outcome.
 
-    Raises ChannelClosed. After an error or a cancellation, the caller must close `connection`, or a thread leaks.
+    May raise ChannelClosed. After an error or a cancellation, the caller must close `connection`, or a thread leaks.
     """
     loop, channel = asyncio.get_running_loop(), _Channel(own := connection.dup())
     charge, ended = cpu_time_callback.get(), asyncio.Event()

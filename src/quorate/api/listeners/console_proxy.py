@@ -64,7 +64,7 @@ class ConsoleProxy:
         self._unidentified = UnauthenticatedConnections(lambda: ())
 
     async def listen(self, endpoint: tuple[str, int], certificate: Path, key: Path) -> None:
-        """Listen on `endpoint` with this certificate. If already listening, switch to it. Raises OSError."""
+        """Listen on `endpoint` with this certificate. If already listening, switch to it. May raise OSError."""
         self._certificates[endpoint] = _browser_tls_context(certificate, key)
         if endpoint in self._servers:
             return

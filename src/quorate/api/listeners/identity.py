@@ -63,7 +63,7 @@ def server_tls_context(paths: TlsPaths) -> ssl.SSLContext:
 
 
 def peer_uid(connection: socket.socket) -> int:
-    """Return the UID of a Unix socket's peer. Raises OSError."""
+    """Return the UID of a Unix socket's peer. May raise OSError."""
     packed = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
     _, user_id, _ = struct.unpack("3i", packed)
     return int(user_id)

@@ -116,7 +116,7 @@ class ApiServer:
                 context.load_verify_locations(self._paths.node_ca)
 
     async def listen_for_cluster(self, endpoints: Iterable[tuple[str, int]], certificate: Path, key: Path) -> None:
-        """Listen on the cluster's virtual IPs, with the certificate that all nodes share. Raises OSError.
+        """Listen on the cluster's virtual IPs, with the certificate that all nodes share. May raise OSError.
 
         The node binds each IP before owning it, so clients are served as soon as the IP moves to this node.
         """

@@ -100,7 +100,7 @@ class ConnectionLimitingSocket(socket.socket):
 def tcp_listener(
     host: str, port: int, unauthenticated: UnauthenticatedConnections, *, freebind: bool = False
 ) -> socket.socket:
-    """Return a listening socket that limits unauthenticated connections. Raises OSError.
+    """Return a listening socket that limits unauthenticated connections. May raise OSError.
 
     `freebind` (IP_FREEBIND) allows binding an address that the machine does not have yet.
     """

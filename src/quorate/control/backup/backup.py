@@ -42,7 +42,7 @@ async def take_backup(
     kdf_parameters: ScryptParameters | None = None,
     keys: SecretKeys | None = None,
 ) -> BackupArchive:
-    """Return the whole cluster database as an archive. Raises Refused or TemporarilyRefused.
+    """Return the whole cluster database as an archive. May raise Refused or TemporarilyRefused.
 
     Secrets are encrypted with `keys`, which scrypt derived from the passphrase with the parameters `kdf_parameters`.
     Without `keys`, secret values are omitted.

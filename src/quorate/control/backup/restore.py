@@ -74,7 +74,7 @@ async def restore(
 ) -> RestoreResult:
     """Restore the configuration of the cluster from a backup.
 
-    Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. `keys` holds the key derived from the backup's
+    May raise Refused, TemporarilyRefused or ChangeOutcomeUnknown. `keys` holds the key derived from the backup's
     passphrase. Without `keys`, the secrets in the backup are not read.
     """
     cluster = cluster_record(context.view).record
@@ -241,7 +241,7 @@ def _checkpoint_warnings(view: ClusterView, wanted: BackupContents, *, same_clus
 async def _restore_checkpoint_files(context: Context, wanted: BackupContents, *, same_cluster: bool) -> None:
     """Write the backup's checkpoint files to the store, for each resource that differs from the backup.
 
-    Raises TemporarilyRefused or Refused.
+    May raise TemporarilyRefused or Refused.
     """
     for spec, point in _checkpoints_to_restore(context.view, wanted):
         state = wanted.saved.get((spec.id, point.id))

@@ -64,7 +64,7 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
 def build_certificate_record(
     view: ClusterView, certificate: str, key: str, secret_keys: SecretKeys, set_by: str, *, from_site: bool
 ) -> ClusterCertificate:
-    """Build a certificate's store record, encrypting its private key. Raises DecryptionError or ValueError."""
+    """Build a certificate's store record, encrypting its private key. May raise DecryptionError or ValueError."""
     content = _leaf_certificate(certificate)
     return ClusterCertificate(
         certificate=certificate,
@@ -85,7 +85,7 @@ def _leaf_certificate(certificate: str) -> Certificate:
 def use_custom_certificate(
     view: ClusterView, request: CustomCertificate, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Install a user-supplied TLS certificate for the cluster's virtual IP. Raises Refused.
+    """Install a user-supplied TLS certificate for the cluster's virtual IP. May raise Refused.
 
     The caller must have verified that the private key matches the certificate.
     """

@@ -31,7 +31,7 @@ ADDRESS_RESOURCE_NAME: Final = "cluster-address"
 
 
 def change_cluster_address(view: ClusterView, address: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Set or change the virtual IP of the cluster itself. Raises Refused.
+    """Set or change the virtual IP of the cluster itself. May raise Refused.
 
     The caller adds the audit record. The address cannot be cleared here: to remove it, stop and delete the group that
     holds it.
@@ -77,7 +77,7 @@ def change_cluster_address(view: ClusterView, address: str, change_context: Chan
 def update_dns_names(
     view: ClusterView, previous: str, name: str, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Update the cluster's DNS name resources after the cluster is renamed. Raises Refused.
+    """Update the cluster's DNS name resources after the cluster is renamed. May raise Refused.
 
     A DNS name is changed only if its first label is the `previous` cluster name. The caller adds the audit record.
     """

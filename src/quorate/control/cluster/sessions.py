@@ -168,7 +168,7 @@ def find_valid_sign_in_link(view: ClusterView, code: str, now_s: float) -> Versi
 def redeem_sign_in_link(
     view: ClusterView, code: str, session: str, source: str, change_context: ChangeContext
 ) -> Transaction[ConsoleSession]:
-    """Create a session for the user of a one-time sign-in link, and delete the link. Raises Refused."""
+    """Create a session for the user of a one-time sign-in link, and delete the link. May raise Refused."""
     known = find_valid_sign_in_link(view, code, change_context.at_s)
     link, key = known.record, keys.SIGN_IN_LINK + code
     begun = create_session(

@@ -153,8 +153,8 @@ def new_change_context(
 async def execute(context: Context, command: Command[A], change_context: ChangeContext) -> A:
     """Run a command, commit its transaction, and return its result.
 
-    Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. Raises DryRunFinished if the `ChangeContext` requests a
-    preview.
+    May raise Refused, TemporarilyRefused or ChangeOutcomeUnknown. Raises DryRunFinished if the `ChangeContext` requests
+    a preview.
     """
     return (await commit_command(context, command, change_context)).result
 
@@ -174,7 +174,7 @@ async def execute_with_snapshot(
 ) -> A:
     """Run and commit a command that also needs `read_keys`, store keys which the cache does not hold.
 
-    Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown.
+    May raise Refused, TemporarilyRefused or ChangeOutcomeUnknown.
     """
     return (await _execute(context, read_keys, command, change_context)).result
 

@@ -25,7 +25,7 @@ from quorate.schema.groups import AdoptionRequest
 
 
 def database_resource_of(view: ClusterView, name: str) -> ResourceSpec:
-    """Return the database resource of a group. Raises Refused."""
+    """Return the database resource of a group. May raise Refused."""
     group = find_or_refuse(find_group, view, name)
     spec = replicated_resource(view, group.id)
     if spec is None or spec.type != POSTGRESQL_TYPE:

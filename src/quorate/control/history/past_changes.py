@@ -120,7 +120,7 @@ def _build_history(snapshot: StoreSnapshot) -> ChangeHistory:
 
 
 async def show_change(context: Context, id_or_revision: str) -> PastChangeView:
-    """Return one change with its old and new values. Raises Refused or TemporarilyRefused."""
+    """Return one change with its old and new values. May raise Refused or TemporarilyRefused."""
     return to_past_change_view(context.view, (await read_history(context)).find(id_or_revision))
 
 
@@ -158,7 +158,7 @@ async def diff_revisions(context: Context, since: str, until: str, about: str) -
     """Return how the cluster configuration differs between two store revisions.
 
     Each revision is given as a number or as the id of a change. An empty `until` means now. `about` selects one object
-    by its name or id. Raises Refused or TemporarilyRefused.
+    by its name or id. May raise Refused or TemporarilyRefused.
     """
     if not since:
         raise Refused([error("history_start_missing", where="since")])
@@ -215,7 +215,7 @@ async def list_history(context: Context, page: PageRequest, about: str, text: st
     """Return a page of the configuration change history, newest first.
 
     The page's cursor is the id or revision of a change. `about` selects the changes of one object by its name or id,
-    and `text` those whose audit records contain all its words. Raises Refused or TemporarilyRefused.
+    and `text` those whose audit records contain all its words. May raise Refused or TemporarilyRefused.
     """
     wanted = page.limit or DEFAULT_PAGE_SIZE
     snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=HISTORY_READ_TIMEOUT_S)

@@ -156,7 +156,7 @@ def validate_join_request(
 def check_token(
     view: ClusterView, token: KeyValue | None, use: Literal["node", "witness"], key_hash: str | None
 ) -> tuple[KeyValue, TokenRecord]:
-    """Validate a join token for this use, and return its store item and decoded record. Raises Refused."""
+    """Validate a join token for this use, and return its store item and decoded record. May raise Refused."""
     record = decode(token.value, TokenRecord, token.key) if token is not None else None
     if record is None or token is None or (record.used_by and record.used_by != key_hash):
         # Unknown and used tokens get the same response, so that guessing tokens reveals nothing.

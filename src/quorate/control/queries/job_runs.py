@@ -21,7 +21,7 @@ SCHEDULED_JOB_TYPE = "scheduled_job"
 
 
 async def list_job_runs(context: Context, name: str) -> JobRunList:
-    """Return the recent runs of a job, newest first. Raises Refused, TemporarilyRefused or CorruptData."""
+    """Return the recent runs of a job, newest first. May raise Refused, TemporarilyRefused or CorruptData."""
     view = context.view
     spec = find_or_refuse(find_resource, view, name)
     if spec.type != SCHEDULED_JOB_TYPE:

@@ -42,7 +42,7 @@ def build_preflight_request(
 ) -> tuple[PreflightRequest, tuple[NodeSpec, ...]]:
     """Build the request that asks nodes whether they could run a new resource, and return it with those nodes.
 
-    The nodes are the possible owners that are up. Raises Refused.
+    The nodes are the possible owners that are up. May raise Refused.
     """
     view, problems = context.view, list[Problem]()
     manifest = context.types.find(request.type)

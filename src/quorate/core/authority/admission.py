@@ -84,7 +84,7 @@ class AdmissionController:
     def _may_be_admitted(self, node: int) -> bool:
         """Return True if an admission transaction for `node` may still commit.
 
-        Such an admission must be tracked to its end, even if the node is no longer allowed to join (rule 8).
+        Such an admission must be tracked to its end, even if the node is no longer allowed to join (design §4, rule 8).
         """
         return any(peer.node == node and c.unsettled is not None for peer, c in self.candidates.items())
 

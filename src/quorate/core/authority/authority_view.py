@@ -156,7 +156,7 @@ class AuthorityView:
         return frozenset(peer for row in known.record.heard.values() for peer in row)
 
     def blocks_majority(self, up: Iterable[int]) -> bool:
-        """Return True if every majority of the voters contains a node of `up` (rule 4).
+        """Return True if every majority of the voters contains a node of `up` (design §4, rule 4).
 
         Otherwise the other voters could elect a new coordinator without the knowledge of any node in `up`.
 
@@ -168,7 +168,7 @@ class AuthorityView:
         return all(len(voters - here) < len(voters) // 2 + 1 for voters in (self.voters, worst))
 
     def is_needed_for_quorum(self, up: Iterable[int]) -> bool:
-        """Return True if etcd can commit no write without the vote of a node in `up` (rule 4).
+        """Return True if etcd can commit no write without the vote of a node in `up` (design §4, rule 4).
 
         With a light witness (a file or object-store tie-breaker), all voters must be in `up`. Any other voter could win
         the tie-break and continue alone, unnoticed by the nodes in `up`.

@@ -55,7 +55,7 @@ class ClusterFormation:
         writes nothing to etcd until the sentinel has confirmed it."""
         self.unsettled: Unsettled | None = None
         """A cluster formation transaction that may still commit. Meanwhile this node acknowledges no heartbeats: a
-        late commit would replace a coordinator whose lease it had just extended (rule 8)."""
+        late commit would replace a coordinator whose lease it had just extended (design §4, rule 8)."""
 
     def reset(self, now: float) -> None:
         """Restart the attempt to form the cluster, for example after a heartbeat from a coordinator."""
@@ -72,7 +72,7 @@ class ClusterFormation:
         """Take the next step toward forming the cluster, if the rules allow it now.
 
         `awaited` are the nodes that must not be suspected yet, because their links may return late after a network
-        outage (rule 16).
+        outage (design §4, rule 16).
         """
         view, now = context.view, context.now
         coordinator = view.coordinator
@@ -277,7 +277,7 @@ class ClusterFormation:
         """Process the outcome of an etcd write that belongs to cluster formation.
 
         The wait for the previous coordinator's lease to expire begins only when etcd confirms that the coordinator is
-        marked as suspected. Until then, the coordinator could still renew its lease (rule 5).
+        marked as suspected. Until then, the coordinator could still renew its lease (design §4, rule 5).
         """
         match outcome:
             case ResponseOutcome(result=CommitResult() as result) if isinstance(

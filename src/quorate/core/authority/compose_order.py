@@ -86,7 +86,7 @@ def _low_rate_peers(context: StepContext, others: tuple[Peer, ...]) -> tuple[Pee
 
 
 def _must_stop_all(context: StepContext) -> bool:
-    """Return True if all resources on this node must stop, because its groups may start elsewhere (rule 3).
+    """Return True if all resources on this node must stop, because its groups may start elsewhere (design §4, rule 3).
 
     That is so if this node was expelled, declared down or evicted, or if its member record is from another join.
     """

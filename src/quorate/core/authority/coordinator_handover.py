@@ -92,7 +92,7 @@ class CoordinatorHandover:
         return choose_partition_remedy(node, up, rows, written)
 
     def take_over(self, context: StepContext, known: Versioned[CoordinatorRecord], why: str) -> None:
-        """Make this node the coordinator, with the next epoch (term number; rule 12).
+        """Make this node the coordinator, with the next epoch (term number; design §4, rule 12).
 
         No lease has to expire first, because the previous coordinator has resigned or is down. Better connected nodes
         try first, then nodes with lower numbers.

@@ -31,7 +31,7 @@ SUSPICION_BACKOFF_FACTOR = 1.0
 """Backoff before a peer that cleared a suspicion is suspected again, in multiples of the lease wait.
 
 Meanwhile `connectivity` decides what to do about the peer. The backoff is no longer than that needs, because the
-peer may have died, even before its clearing write committed (rule 7; simulation seed 376)."""
+peer may have died, even before its clearing write committed (design §4, rule 7; simulation seed 376)."""
 
 IMMEDIATE_TAKEOVER_NODES = 2
 """How many nodes start a takeover immediately when the coordinator fails. Two, in case one is faulty."""
@@ -62,7 +62,8 @@ class Suspicion(MutableState):
     """Serial number of the first order that tells the sentinel to stop acknowledging the peer."""
     written_revision: int = 0
     """Revision of the peer's member record with the suspicion that began the wait; 0 if none is recorded. A later
-    revision voids the wait, because the peer may have cleared the suspicion and renewed its lease (rule 7)."""
+    revision voids the wait, because the peer may have cleared the suspicion and renewed its lease (design §4, rule
+    7)."""
     wait_began_at: float = 0.0
     """When the store confirmed that the suspicion is recorded; 0.0 if no suspicion is recorded."""
     adopting: int = 0
@@ -89,7 +90,7 @@ class FailureDetector:
         return frozenset(self.by_peer)
 
     def unsettled(self) -> tuple[Unsettled, ...]:
-        """Return the transactions that declare a node down and may still commit (rule 8)."""
+        """Return the transactions that declare a node down and may still commit (design §4, rule 8)."""
         return tuple(one.unsettled for one in self.by_peer.values() if one.unsettled is not None)
 
     def unreachable_but_alive(self, now: float, context: StepContext, *, suspicions: int = 0) -> frozenset[Peer]:
@@ -141,7 +142,7 @@ class FailureDetector:
         """Stop suspecting the peers that are reachable again, are recorded as down, or have rejoined.
 
         A peer stays suspected while a transaction that declares it down may still commit. Acknowledging its heartbeats
-        would let it run groups that then also start elsewhere (rules 6 and 8).
+        would let it run groups that then also start elsewhere (design §4, rules 6 and 8).
         """
         for peer in list(self.cleared_at):
             if peer not in silent and context.heard(peer) is not None:
@@ -335,7 +336,7 @@ class FailureDetector:
         *,
         takeover: bool,
     ) -> None:
-        """Resolve an in-doubt transaction that declares a peer down (rule 8).
+        """Resolve an in-doubt transaction that declares a peer down (design §4, rule 8).
 
         If the peer is still lost, repeat the transaction. Otherwise cancel the transaction by rewriting the peer's
         member record. Until the outcome is known, the peer's heartbeats are not acknowledged.
@@ -392,8 +393,8 @@ class FailureDetector:
     def _start_wait(suspicion: Suspicion, result: CommitResult, now: float) -> None:
         """Start the wait for the peer's lease to expire, now that etcd has marked the peer as suspected.
 
-        An earlier start is unsafe, because the peer can renew its lease through etcd until it is marked (rules 5 and
-        7).
+        An earlier start is unsafe, because the peer can renew its lease through etcd until it is marked (design §4,
+        rules 5 and 7).
         """
         suspicion.wait_began_at = now
         suspicion.written_revision = suspicion.adopting or result.position.revision

@@ -133,10 +133,10 @@ class Lease:
         """When a lease last expired."""
         self.ended = ""
         """The last incarnation whose resources are all confirmed stopped. It never gets a lease again, because other
-        nodes take over its groups without waiting (rule 10)."""
+        nodes take over its groups without waiting (design §4, rule 10)."""
         self.released_epoch = 0
         """The latest epoch in which this node has given up the coordinator role. This is permanent, because another
-        node may take over without waiting (rule 12)."""
+        node may take over without waiting (design §4, rule 12)."""
         self._ending = ""
         """The incarnation whose resources are being stopped, or an empty string. It never gets a lease again."""
         self._next_order: Order | None = None
@@ -173,7 +173,7 @@ class Lease:
     def times(self) -> LeaseTimes:
         """The lease duration and self-fencing time that apply to the next renewals.
 
-        A member uses the values in its etcd record, because other nodes base their waits on those (rule 17).
+        A member uses the values in its etcd record, because other nodes base their waits on those (design §4, rule 17).
         """
         return self.order.lease_times or self.timings.lease_times
 
@@ -183,7 +183,7 @@ class Lease:
         return self.phase in NON_RENEWABLE_PHASES
 
     def is_valid(self, now: float) -> bool:
-        """Return True if the lease is granted and unexpired at `now`, so that resources may run (rule 1)."""
+        """Return True if the lease is granted and unexpired at `now`, so that resources may run (design §4, rule 1)."""
         return now < self.lease_until and self.phase is LeasePhase.GRANTED
 
     def is_safe(self, now: float) -> bool:
@@ -200,7 +200,7 @@ class Lease:
         return self.lease_until + FREEZE_DEADLINE_FRACTION * self.ending_s
 
     def acting(self, now: float) -> bool:
-        """Return True if this node may act as coordinator at `now` (rule 4).
+        """Return True if this node may act as coordinator at `now` (design §4, rule 4).
 
         The role expires like a lease, so a partitioned coordinator stops granting leases before it is replaced.
         """
@@ -223,7 +223,7 @@ class Lease:
         """Return when this node's coordinator role expires. Either etcd or heartbeat acks from all nodes extend it.
 
         The acks keep groups running during an etcd outage. This is safe, because a node stops acknowledging the
-        coordinator before it tries to replace a coordinator that has not resigned (rules 4 and 12).
+        coordinator before it tries to replace a coordinator that has not resigned (design §4, rules 4 and 12).
         """
         since = self._acknowledged_by_all()
         by_all = since + self.times.lease_s if since > 0.0 else 0.0
@@ -307,7 +307,7 @@ class Lease:
         return self._renew_as_coordinator(now)
 
     def renew(self, renewal: Renewal, now: float) -> tuple[LeaseEffect, ...]:
-        """Renew the lease, because the store has confirmed this node's member record (rules 3 and 4)."""
+        """Renew the lease, because the store has confirmed this node's member record (design §4, rules 3 and 4)."""
         self.record_progress(now)
         if self.revoked or renewal.incarnation != self.order.incarnation or not self.order.up:
             return ()
@@ -319,8 +319,8 @@ class Lease:
     def adopt_epoch(self, heartbeat: Heartbeat) -> None:
         """Switch to a newer epoch (coordinator term) that the new coordinator announces in its heartbeat.
 
-        The lease can then be renewed even while this node's daemon hangs (rule 12). This is safe, because the new epoch
-        is already committed in etcd, so no transaction from an earlier epoch can commit.
+        The lease can then be renewed even while this node's daemon hangs (design §4, rule 12). This is safe, because
+        the new epoch is already committed in etcd, so no transaction from an earlier epoch can commit.
         """
         if heartbeat.acting and heartbeat.epoch > self.order.epoch and self.order.up and not self.revoked:
             sender = heartbeat.sender
@@ -379,7 +379,8 @@ class Lease:
     def handle_acknowledgement(self, ack: Acknowledgement, now: float) -> tuple[LeaseEffect, ...]:
         """Renew the lease, because a peer acknowledged one of our heartbeats.
 
-        The lease counts from when the heartbeat was sent, so a delayed acknowledgement gains no time (rules 1 and 2).
+        The lease counts from when the heartbeat was sent, so a delayed acknowledgement gains no time (design §4, rules
+        1 and 2).
         """
         order = self.order
         if (
@@ -463,7 +464,7 @@ class Lease:
     def _expire(self, now: float) -> tuple[LeaseEffect, ...]:
         """Handle lease expiry: freeze the groups that allow it, or stop everything if it is too late to freeze.
 
-        Frozen groups can resume if no other node takes them over (rule 15).
+        Frozen groups can resume if no other node takes them over (design §4, rule 15).
         """
         self.lapsed_at = self.lease_until
         if self.limits is not None and now < self._freeze_by:

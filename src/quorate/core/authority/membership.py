@@ -215,8 +215,8 @@ class Membership:
     def adopt(self, report: Report) -> None:
         """After a daemon restart, restore the previous daemon's state from the sentinel's (supervisor's) report.
 
-        The state includes in-doubt transactions, whose nodes must still get no heartbeat acks (rule 8). Only the
-        sentinel's first report contains this state, so call this method as soon as that report arrives.
+        The state includes in-doubt transactions, whose nodes must still get no heartbeat acks (design §4, rule 8). Only
+        the sentinel's first report contains this state, so call this method as soon as that report arrives.
         """
         previous = report.order
         if previous is None or self._adopted:

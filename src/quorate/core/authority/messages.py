@@ -24,7 +24,7 @@ class Peer(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Unsettled:
-    """An in-doubt transaction: its outcome is unknown, and etcd may still commit it (rule 8).
+    """An in-doubt transaction: its outcome is unknown, and etcd may still commit it (design §4, rule 8).
 
     The transaction can commit only while `guarded_key` is at `guarded_revision`. The sentinel (the node's supervisor
     process) keeps a copy, because the transaction can outlive the daemon that sent it.
@@ -54,10 +54,10 @@ class Order:
     """Nodes that are being admitted: they get this node's heartbeats and are asked to acknowledge them (rule 11)."""
     required: tuple[Peer, ...] = ()
     """Peers that must acknowledge the coordinator while the store is unavailable. These are all nodes that are or
-    may be up, because any of them could take over the role (rule 4)."""
+    may be up, because any of them could take over the role (design §4, rule 4)."""
     votes_block: bool = False
     """True if every majority of the voters contains a node that is up. Only then can acknowledgements replace the
-    store (rule 4)."""
+    store (design §4, rule 4)."""
     watched: tuple[Peer, ...] = ()
     """Peers that this node suspects to be down if their heartbeats are missing."""
     members: tuple[Peer, ...] = ()
@@ -67,7 +67,7 @@ class Order:
     """True if the sentinel must give up the coordinator role of `epoch`, for example on a clean stop (rule 12)."""
     end_all: bool = False
     """True if the sentinel must stop every resource of this incarnation and confirm it, so that other nodes can take
-    over without waiting (rules 3 and 10)."""
+    over without waiting (design §4, rules 3 and 10)."""
     lease_times: LeaseTimes | None = None
     """The lease and self-fencing times that this node's member record allows; None before the first join."""
     may_rest: tuple[Peer, ...] = ()
@@ -94,7 +94,7 @@ class SuspendLimits:
 class Renewal:
     """Message from the daemon: renew the lease, because etcd has confirmed that this node is a member.
 
-    The lease counts from `since`, the time at which the etcd request was sent (rule 1).
+    The lease counts from `since`, the time at which the etcd request was sent (design §4, rule 1).
     """
 
     incarnation: str
@@ -119,10 +119,10 @@ class Heartbeat(NamedTuple):
     """Nodes with which the sender exchanges heartbeats in both directions."""
     ended: str = ""
     """The sender's incarnation whose resources have all stopped. It never gets a lease again, so it can be declared
-    down without waiting (rule 10)."""
+    down without waiting (design §4, rule 10)."""
     released_epoch: int = 0
     """The sender has given up the coordinator role of this and all earlier epochs, so another node may take over
-    (rule 12)."""
+    (design §4, rule 12)."""
     service_age_ms: int = 0
     boot_id: str = ""
     log: RaftLogPosition | None = None
@@ -202,7 +202,7 @@ class Report:
     stalled_s: float = 0.0
     """The sentinel's last stall of half a lease or longer: when it ended, and how long it lasted."""
     suspended: tuple[str, ...] | None = None
-    """The ids of the groups that are frozen; None if the node is not suspended (rule 15)."""
+    """The ids of the groups that are frozen; None if the node is not suspended (design §4, rule 15)."""
 
     @property
     def is_ending(self) -> bool:

@@ -10,7 +10,7 @@ from quorate.model.keys import StatusKind
 
 
 class RequestJoin(LocalValue):
-    """Tag of the etcd write that asks the coordinator to admit this node (rule 11)."""
+    """Tag of the etcd write that asks the coordinator to admit this node (design §4, rule 11)."""
 
 
 class DeclareSelfDown(LocalValue):
@@ -18,11 +18,11 @@ class DeclareSelfDown(LocalValue):
 
 
 class RenewLease(LocalValue):
-    """Tag of the etcd read that renews this node's lease and coordinator role (rules 3 and 4)."""
+    """Tag of the etcd read that renews this node's lease and coordinator role (design §4, rules 3 and 4)."""
 
 
 class ClearSuspicion(LocalValue):
-    """Tag of the etcd write by which a node suspected to be down shows that it is alive (rule 3)."""
+    """Tag of the etcd write by which a node suspected to be down shows that it is alive (design §4, rule 3)."""
 
 
 class RecordLeaseTimes(LocalValue):
@@ -30,17 +30,17 @@ class RecordLeaseTimes(LocalValue):
 
 
 class TakeCoordinatorRole(LocalValue):
-    """Tag of the etcd write that makes this node, or its chosen successor, the coordinator (rule 12)."""
+    """Tag of the etcd write that makes this node, or its chosen successor, the coordinator (design §4, rule 12)."""
 
 
 class SuspectNode(LocalValue):
-    """Tag of the etcd write that marks a node as suspected to be down (rule 5)."""
+    """Tag of the etcd write that marks a node as suspected to be down (design §4, rule 5)."""
 
     node: int
 
 
 class DeclareDown(LocalValue):
-    """Tag of the etcd write that declares a node down (rule 7)."""
+    """Tag of the etcd write that declares a node down (design §4, rule 7)."""
 
     node: int
 
@@ -52,7 +52,7 @@ class CancelDeclareDown(LocalValue):
 
 
 class AdmitNode(LocalValue):
-    """Tag of the etcd write that admits a joining node to the cluster (rule 11)."""
+    """Tag of the etcd write that admits a joining node to the cluster (design §4, rule 11)."""
 
     node: int
 
@@ -70,7 +70,7 @@ class SuspectOldCoordinator(LocalValue):
 
 
 class FormCluster(LocalValue):
-    """Tag of the etcd write that forms the cluster, with this node as coordinator (rule 13)."""
+    """Tag of the etcd write that forms the cluster, with this node as coordinator (design §4, rule 13)."""
 
 
 class CancelFormCluster(LocalValue):

@@ -20,7 +20,7 @@ from quorate.model.records import CommitResult, Delete, KeyUnchanged, Put, Store
 def renew_lease_via_store(context: StepContext, *, leads: bool, proved_at: float) -> None:
     """Renew the lease through etcd if heartbeat acks are missing or this node is suspected to be down.
 
-    `proved_at` is the time of the last renewal through etcd (rule 3).
+    `proved_at` is the time of the last renewal through etcd (design §4, rule 3).
     """
     me = context.view.members[context.node]
     suspicion = me.record.suspicion
@@ -55,7 +55,7 @@ def _unsuspected(record: MemberRecord) -> MemberRecord:
 
 
 def apply_response(request: Request, result: StoreSnapshot | CommitResult, view: AuthorityView) -> None:
-    """Update the cache from an etcd response. Records that are newer in the cache are kept (rule 9)."""
+    """Update the cache from an etcd response. Records that are newer in the cache are kept (design §4, rule 9)."""
     if isinstance(result, StoreSnapshot):
         for item in result.items:
             view.update_key(item.key, item.value, item.mod_revision)

@@ -17,7 +17,7 @@ SINGLE_NODE_LEASE_S: Final = 5.0
 
 
 def renewal_needs_store(view: AuthorityView) -> bool:
-    """Return True if leases can be renewed only through etcd, and not by heartbeat acks (rule 4)."""
+    """Return True if leases can be renewed only through etcd, and not by heartbeat acks (design §4, rule 4)."""
     up = view.up()
     return len(up) == 1 or not view.is_needed_for_quorum(up)
 

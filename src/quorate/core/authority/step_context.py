@@ -118,7 +118,7 @@ class StepContext(MutableState):
     def declaration_wait_s(self, record: MemberRecord) -> float:
         """Return how long the node of `record` must be suspected before it is declared down, in seconds.
 
-        The wait depends on that node's lease, which may be longer than the local one (rules 7 and 17).
+        The wait depends on that node's lease, which may be longer than the local one (design §4, rules 7 and 17).
         """
         return lease_times_of(record, self.timings.lease_times).declaration_wait_s
 
@@ -137,7 +137,7 @@ class StepContext(MutableState):
     def has_confirmed_end(self, peer: Peer) -> bool:
         """Return True if the peer has confirmed that all its resources have stopped.
 
-        The peer can then be declared down without waiting for its lease to expire (rule 10).
+        The peer can then be declared down without waiting for its lease to expire (design §4, rule 10).
         """
         if peer.node == self.node:
             return self.report.ended == peer.incarnation
@@ -173,7 +173,7 @@ class StepContext(MutableState):
     def self_member_guard(self) -> tuple[Guard, ...]:
         """Return the guard that fails a transaction if this node's member record changes; empty if none is cached.
 
-        A late write then cannot commit after this node was suspected or declared down (rule 14).
+        A late write then cannot commit after this node was suspected or declared down (design §4, rule 14).
         """
         me = self.view.members.get(self.node)
         return (KeyUnchanged(keys.member_key(self.node), me.revision),) if me else ()

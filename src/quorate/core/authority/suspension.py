@@ -14,7 +14,7 @@ IDLE_NODE_LEASE_GRACE_S: Final = 60.0
 """How long a node without any group keeps its incarnation after its lease has expired, in seconds.
 
 With its incarnation, the node can still acknowledge the coordinator, so that the others can resume without the store
-(rule 4)."""
+(design §4, rule 4)."""
 FREEZE_TIMEOUT_S: Final = 2.0
 """Seconds in which the kernel must report all resources as frozen or dead, or the incarnation ends.
 

@@ -29,7 +29,7 @@ class LeaseTimes(NamedTuple):
 
     @property
     def declaration_wait_s(self) -> float:
-        """Seconds for which a node must be suspected before it is declared down (rule 7).
+        """Seconds for which a node must be suspected before it is declared down (design §4, rule 7).
 
         By then its lease has expired and its resources are stopped or frozen. The drift factor covers a fast clock on
         the declaring node and a slow one on the suspected node.
@@ -117,12 +117,12 @@ class Timings:
 
     @property
     def declaration_wait_s(self) -> float:
-        """How long a node with these timings must be suspected before it is declared down (rule 7)."""
+        """How long a node with these timings must be suspected before it is declared down (design §4, rule 7)."""
         return self.lease_times.declaration_wait_s
 
     @property
     def renew_margin_s(self) -> float:
-        """Remaining lease time, in seconds, below which the daemon renews the lease through etcd (rule 3).
+        """Remaining lease time, in seconds, below which the daemon renews the lease through etcd (design §4, rule 3).
 
         While heartbeat acknowledgements renew the lease, the remaining time stays above this margin.
         """
@@ -151,7 +151,7 @@ class Timings:
 
     @property
     def store_commit_timeout_s(self) -> float:
-        """Timeout of an etcd transaction, after which its outcome is treated as unknown (rule 8)."""
+        """Timeout of an etcd transaction, after which its outcome is treated as unknown (design §4, rule 8)."""
         return 1.2 * self.store_election_s + 0.02
 
     @property

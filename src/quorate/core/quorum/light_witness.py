@@ -49,8 +49,8 @@ class TieBreakInputs(LocalValue):
     confirmed: bool = False
     """True if the store has committed a change since this node knew of both votes, and no vote is being changed."""
     wanted: int = WITNESS_ALLOWS_EITHER_NODE
-    """Desired witness record: `WITNESS_ALLOWS_EITHER_NODE`, the only node that keeps its vote, or `WITNESS_ALLOWS_NO_NODE` if no longer
-    in use."""
+    """Desired witness record: `WITNESS_ALLOWS_EITHER_NODE`, the only node that keeps its vote, or
+    `WITNESS_ALLOWS_NO_NODE` if no longer in use."""
     coordinates: bool = False
     doubt: bool = False
     """True if an unconfirmed write of this node to the witness record may still be applied."""

@@ -6,8 +6,8 @@ storage's lock is free. On storage without locks, that node must first see the c
 plus the self-fencing time.
 
 A node may claim the storage before it has its own cluster lease, because it may need the vote to form the cluster. It
-releases the storage if that lease expires, or is not granted within `CLAIM_WITHOUT_LEASE_TIMEOUT_S`. `QuorumStorageController`
-only decides; the caller executes each action and reports the result.
+releases the storage if that lease expires, or is not granted within `CLAIM_WITHOUT_LEASE_TIMEOUT_S`.
+`QuorumStorageController` only decides; the caller executes each action and reports the result.
 """
 
 from __future__ import annotations

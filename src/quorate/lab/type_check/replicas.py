@@ -138,7 +138,7 @@ class WriteLoad:
             return self._changed.wait_for(lambda: len(self.acknowledged) >= wanted, READY_TIMEOUT_S)
 
     def lost_writes(self) -> set[int]:
-        """Return the acknowledged numbers that the current primary lacks. Raises LabError."""
+        """Return the acknowledged numbers that the current primary lacks. May raise LabError."""
         with self._changed:
             acknowledged = set(self.acknowledged)
         return acknowledged - self._read(READY_TIMEOUT_S)
@@ -167,7 +167,7 @@ class FaultInjector:
         }
 
     def wait_for_replicas(self) -> None:
-        """Wait until the group is online and all its replicas are in sync with the primary. Raises LabError."""
+        """Wait until the group is online and all its replicas are in sync with the primary. May raise LabError."""
 
         def all_follow() -> bool:
             group = self._show()
@@ -283,7 +283,7 @@ def check_replicas(
     seed: int,
     say: Callable[[str], None],
 ) -> tuple[TypeCheck, ...]:
-    """Test a replicated resource type on three machines that fail in random ways. Raises LabError.
+    """Test a replicated resource type on three machines that fail in random ways. May raise LabError.
 
     `file` is the type's source file, or None for an installed type. `options` are passed to `quorate resource create`.
     `say` is called with progress messages.
@@ -312,7 +312,7 @@ def check_replicas(
 
 
 def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str]) -> None:
-    """Create the group with its virtual IP and the replicas, and bring it online. Raises LabError."""
+    """Create the group with its virtual IP and the replicas, and bring it online. May raise LabError."""
     address = ("--type", "IP Address", "--set", f"address={TEST_VIRTUAL_IP}", "--set", "prefix_length=24")
     # After a full stop, the group must not wait for a node that the test has powered off (decision 0083).
     scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
@@ -352,7 +352,7 @@ def inject_failures(
 def _inject_and_check(
     trial: FaultInjector, failure: Callable[[], contextlib.AbstractContextManager[None]], clients: WriteLoad
 ) -> str:
-    """Inject one failure. Return "" if clients can write afterwards, or else the reason. Raises LabError."""
+    """Inject one failure. Return "" if clients can write afterwards, or else the reason. May raise LabError."""
     trial.wait_for_replicas()  # without them, the cluster may have to wait for the nodes that fail
     with failure():
         if not clients.can_write():
@@ -361,7 +361,7 @@ def _inject_and_check(
 
 
 def _describe_lost_writes(clients: WriteLoad) -> str:
-    """Describe the acknowledged writes lost since the last call, or return "". Raises LabError."""
+    """Describe the acknowledged writes lost since the last call, or return "". May raise LabError."""
     if lost := clients.lost_writes():
         words = f"{len(lost)} of {len(clients.acknowledged)} acknowledged changes are missing, for example {min(lost)}"
         clients.forget(lost)

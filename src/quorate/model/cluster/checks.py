@@ -1,7 +1,7 @@
 """Node checks, which test whether a node is fit to own groups, and their results (decision 0252).
 
 A node check is configured once, and every node runs it on itself, for example by pinging the gateway. For the health
-checks of resources, see `resources.health_check`.
+checks of resources, see `model.resources.health_check`.
 """
 
 from __future__ import annotations

@@ -86,7 +86,7 @@ class MemberRecord(Value, frozen=True, kw_only=True):
     """When the node's previous incarnation lost its right to run resources, on the same clock as `at_s`.
     Informational only. 0.0 means unknown."""
     lease_ms: int = 0
-    """The longest lease on which this incarnation may rely (rule 17). 0 if the node is down."""
+    """The longest lease on which this incarnation may rely (design §4, rule 17). 0 if the node is down."""
     ending_ms: int = 0
     """Maximum time that this incarnation may take to stop its resources after its lease expires."""
 

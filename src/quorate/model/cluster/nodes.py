@@ -27,7 +27,7 @@ class NodeSpec(Value, frozen=True, kw_only=True):
     votes: int = 1
     vote_pending: bool = False
     """True while the node is becoming an etcd voter. Meanwhile every majority must hold with and without this vote
-    (rule 4)."""
+    (design §4, rule 4)."""
     weight: int = 1
     description: str = ""
     site: str = ""

@@ -48,6 +48,6 @@ class GroupData(Value, frozen=True, kw_only=True):
 
 
 def read_group_data(snapshot: StoreSnapshot, key: str) -> GroupData:
-    """Decode the record at this store key, or return an empty one if there is none. Raises CorruptData."""
+    """Decode the record at this store key, or return an empty one if there is none. May raise CorruptData."""
     item = snapshot.get(key)
     return decode(item.value, GroupData, key) if item is not None else GroupData()

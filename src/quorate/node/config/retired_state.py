@@ -19,7 +19,7 @@ ARCHIVE_PREFIX: Final = "retired-"
 
 
 def archive_state(file_paths: FilePaths, suffix: str) -> Path:
-    """Archive the state directory by renaming it, and return its new path. Raises OSError.
+    """Archive the state directory by renaming it, and return its new path. May raise OSError.
 
     Also block the resources' systemd units on this machine, because other nodes may still run them, and delete any
     replication keys that killed resources left behind.

@@ -42,7 +42,7 @@ class SentinelConnection:
         self._writer.write(channel.encode(message))
 
     async def messages(self) -> AsyncIterator[tuple[channel.ToDaemon, bool]]:
-        """Yield (message, is_last_in_batch) for each message from the sentinel, until EOF. Raises BadLine."""
+        """Yield (message, is_last_in_batch) for each message from the sentinel, until EOF. May raise BadLine."""
         lines = channel.LineDecoder()
         while data := await self._reader.read(1 << 16):
             arrived = lines.feed(data)

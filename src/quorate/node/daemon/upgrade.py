@@ -130,7 +130,7 @@ class UpgradeTask:
         membership.software = replace(membership.software, upgrade=request, upgrade_problem=problem)
 
     async def _try_programs(self, python: str) -> None:
-        """Dry-run the new release: it must import its code and read this node's files. Raises UpgradeRefused."""
+        """Dry-run the new release: it must import its code and read this node's files. May raise UpgradeRefused."""
         output = await _run(python, DRY_RUN_TIMEOUT_S, "quorate.node.service.trial_start")
         try:
             offered = decode(output.splitlines()[-1], SoftwareInfo, "software")
@@ -140,7 +140,7 @@ class UpgradeTask:
             raise UpgradeRefused(why)
 
     async def _try_state(self, python: str) -> None:
-        """Dry-run the new release: it must resume from the sentinel's saved state. Raises UpgradeRefused."""
+        """Dry-run the new release: it must resume from the sentinel's saved state. May raise UpgradeRefused."""
         response = await self._call_sentinel(CopyState())
         if response.problem:
             raise UpgradeRefused(response.problem)

@@ -100,7 +100,7 @@ class Watcher:
             listener(batch)
 
     async def initialize_store(self) -> None:
-        """Write the initial configuration from `quorate cluster create` to an empty etcd. Raises StoreError.
+        """Write the initial configuration from `quorate cluster create` to an empty etcd. May raise StoreError.
 
         If this node has seen the cluster's data before, only log a warning: etcd was wiped or is another cluster's.
         """

@@ -85,7 +85,7 @@ def member_settings(
 
 
 def etcd_binary(setting: str) -> Path:
-    """Return the etcd path set in node.toml, or else search for the binary. Raises EtcdBinaryNotFound."""
+    """Return the etcd path set in node.toml, or else search for the binary. May raise EtcdBinaryNotFound."""
     return Path(setting) if setting else find_binary(os.environ)
 
 

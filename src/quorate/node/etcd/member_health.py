@@ -1,7 +1,7 @@
 """Monitor this node's etcd member, and report to the cluster if it fails (decision 0077).
 
 A failure is written through the other etcd members. The write is a compare-and-swap on this node's membership record
-and its previous status (rule 14).
+and its previous status (design §4, rule 14).
 
 etcd does not detect silent disk corruption. So after the local member starts, this node prefers the other members for
 reads until a comparison shows that the local data matches theirs.
@@ -105,7 +105,7 @@ class MemberHealthTask:
                 continue  # store problems are reported elsewhere; the next check writes the report
 
     async def check(self) -> None:
-        """Check this node's etcd member, and update its status record on a change. Raises StoreError."""
+        """Check this node's etcd member, and update its status record on a change. May raise StoreError."""
         endpoint = self._context.local_member_url()
         await self._ports.check()
         if self._old_log_bytes is None:

@@ -39,7 +39,7 @@ class MemberTimingsTask:
                 log.retry("timings", detail=f"the new profile is not in force yet: {problem}")
 
     async def step(self) -> None:
-        """Restart the local etcd member if it is next in the rolling restart. Raises StoreError.
+        """Restart the local etcd member if it is next in the rolling restart. May raise StoreError.
 
         On the coordinator, also mark the new timing profile as applied once all members use it.
         """

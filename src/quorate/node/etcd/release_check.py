@@ -98,8 +98,9 @@ def read_binary_version(binary: Path) -> str:
 
 
 def check_version(shown: str, *, untested: bool = False) -> str:
-    """Return why the etcd version `shown` must not be used, or "" if it is accepted. The rejected versions are:
+    """Return why the etcd version `shown` must not be used, or "" if it is accepted.
 
+    Rejected versions:
     - before 3.4.20: a leader dropped ReadIndex requests early in its term, which blocked reads;
     - 3.4.20, 3.5.3, 3.5.4: a single-member cluster could lose an acknowledged write in a crash (etcd issue 14370);
     - 3.5.0 to 3.5.2: a crash under load could leave members with different data (etcd issue 13766);

@@ -63,7 +63,7 @@ class CertificateSigner:
         return pki.is_key_pair(certificate.encode(), key.encode())
 
     def shared_keys(self) -> NodeKeys:
-        """Return the keys that all nodes share. Raises OSError."""
+        """Return the keys that all nodes share. May raise OSError."""
         return read_keys(self._file_paths.pki)
 
     def credentials(self, certificate_request: str, node: NodeSpec) -> NodeCredentials:
@@ -100,7 +100,7 @@ class CertificateSigner:
 
 
 def issue_cluster_certificate(pki_directory: Path, host_names: Iterable[str]) -> tuple[str, str]:
-    """Issue a certificate for the cluster's virtual IP. Raises OSError.
+    """Issue a certificate for the cluster's virtual IP. May raise OSError.
 
     Return the certificate chain, including the CA, and the private key, both in PEM.
     """

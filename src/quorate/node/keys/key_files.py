@@ -55,7 +55,7 @@ def initial_keys(made: SharedKeys) -> NodeKeys:
 
 
 def key_progress(pki_directory: Path) -> KeyRotationProgress:
-    """Return the number and last completed step of this node's key rotation. Raises OSError and CorruptData."""
+    """Return the number and last completed step of this node's key rotation. May raise OSError and CorruptData."""
     return decode(
         (pki_directory / ROTATION_STATUS_FILE).read_bytes(),
         KeyRotationProgress,
@@ -64,7 +64,7 @@ def key_progress(pki_directory: Path) -> KeyRotationProgress:
 
 
 def read_keys(directory: Path) -> NodeKeys:
-    """Return the shared keys of this node. Raises OSError and CorruptData."""
+    """Return the shared keys of this node. May raise OSError and CorruptData."""
 
     def text(name: str) -> str:
         return (directory / name).read_text()
@@ -157,7 +157,7 @@ def has_matching_ca_keys(held: NodeKeys) -> bool:
 
 
 def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
-    """Write the shared keys to disk, and reissue this node's certificate with their CA. Raises OSError."""
+    """Write the shared keys to disk, and reissue this node's certificate with their CA. May raise OSError."""
     from quorate.adapters import pki
 
     ca = pki.select_signing_ca(held.node_cas, held.node_ca_key.encode())

@@ -127,7 +127,7 @@ class KeyRotationTask:
     async def check_absent_nodes(self) -> None:
         """Fetch keys from the nodes marked down, and adopt them if they are newer and a majority has them.
 
-        Raises OSError and CorruptData.
+        May raise OSError and CorruptData.
         """
         absent = [spec.node for spec in self._context.nodes() if spec.node not in self._view.authority.up()]
         # The keys of a minority would only cause a warning, and that of one node is enough.
@@ -137,7 +137,7 @@ class KeyRotationTask:
     async def check(self, *, store_unresponsive: bool) -> None:
         """Perform this node's next key rotation step, or fetch newer keys from peers if etcd is unresponsive.
 
-        Raises StoreError, OSError and CorruptData.
+        May raise StoreError, OSError and CorruptData.
         """
         if store_unresponsive:
             self._silent_checks += 1
@@ -282,7 +282,7 @@ class KeyRotationTask:
             await self._take_newer(store_works=store_works)
 
     async def _take_newer(self, *, store_works: bool) -> None:
-        """Adopt newer keys that other nodes have sent. Raises OSError, ValueError and CorruptData."""
+        """Adopt newer keys that other nodes have sent. May raise OSError, ValueError and CorruptData."""
         if not self._responses:
             return
         held = await in_thread(key_files.read_keys, self._directory)

@@ -32,7 +32,7 @@ def issue_node_certificate(ca: CertificateAndKey, request: bytes, node: NodeSpec
 
 
 def parse_pem(text: str) -> Certificate:
-    """Return the fields of a certificate in PEM. Raises ValueError."""
+    """Return the fields of a certificate in PEM. May raise ValueError."""
     return parse_certificate(ssl.PEM_cert_to_DER_cert(text))
 
 

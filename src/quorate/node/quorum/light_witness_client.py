@@ -54,7 +54,7 @@ class LightWitnessClient:
         self.record, self.won_record, self.reached, self.problem, self.in_doubt = None, None, False, "", True
 
     async def open(self, kind: LightWitnessKind, path: str) -> None:
-        """Use the light witness at the given path from now on. Raises Refused, CorruptData, OSError."""
+        """Use the light witness at the given path from now on. May raise Refused, CorruptData, OSError."""
         if self._witness is None or (kind, path) != self._location:
             self.close()
             self._state_file = LightWitnessStateFile(self._context.file_paths.light_state)

@@ -17,7 +17,7 @@ WITNESS_CHECK_TIMEOUT_S = 10.0
 async def open_witness(
     file_paths: FilePaths, kind: LightWitnessKind, path: str, cluster: str, timeout_s: float
 ) -> LightWitness:
-    """Return the light witness of this cluster on a share or in an object store. Raises Refused."""
+    """Return the light witness of this cluster on a share or in an object store. May raise Refused."""
     await in_thread(importlib.import_module, "quorate.adapters.quorum_storage.light_witnesses")
     from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
 

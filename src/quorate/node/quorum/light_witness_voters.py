@@ -43,7 +43,7 @@ class MemberPair(LocalValue):
 
     @property
     def voters(self) -> Literal["alone", "both", "other"]:
-        """ "alone" if only this node votes in etcd, "both" if it and its peer vote, and "other" in any other case."""
+        """Return "alone" if only this node votes in etcd, "both" if it and its peer vote, and else "other"."""
         if self.own is None:
             return "other"
         return "alone" if self.other is None else "both"

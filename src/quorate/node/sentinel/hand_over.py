@@ -96,7 +96,7 @@ def remap_descriptors(state: HandOverState, numbers: Mapping[int, int], request:
 
 
 def write(path: Path, state: HandOverState, key: bytes) -> None:
-    """Write the sentinel's re-exec state to a root-only file. `key` is the heartbeat key. Raises OSError."""
+    """Write the sentinel's re-exec state to a root-only file. `key` is the heartbeat key. May raise OSError."""
     data = json.dumps(_encoded(state, key), separators=(",", ":"))
     path.unlink(missing_ok=True)
     with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600), "w") as file:

@@ -122,8 +122,8 @@ class HandlesServer:
     def wait_for_orphans(self) -> str:
         """Block until all resource processes and addresses from this node's previous run are gone.
 
-        The node must not join the cluster before that (rule 13). Return the previous run's incarnation ID, or "" if the
-        registry file is missing, corrupt, or older than the last boot.
+        The node must not join the cluster before that (design §4, rule 13). Return the previous run's incarnation ID,
+        or "" if the registry file is missing, corrupt, or older than the last boot.
         """
         while True:
             try:
@@ -139,7 +139,7 @@ class HandlesServer:
         """Terminate the resource processes and addresses that this node's previous run has left.
 
         Return that run's incarnation ID, or "" if it is unknown or predates the last boot. Raises `OrphanCleanupError`
-        if something remains; the node must then not join the cluster (rule 13).
+        if something remains; the node must then not join the cluster (design §4, rule 13).
         """
         deadline = boot_time_s() + ORPHAN_CLEANUP_TIMEOUT_S
         while ending := self._start_terminating_orphans():

@@ -355,7 +355,7 @@ class SentinelLoop:
         self._outputs += self.lease.revoke(reason, now)
 
     def on_daemon_stopping(self, now: float) -> None:
-        """Release the coordinator role immediately, because the daemon is stopping (rule 12)."""
+        """Release the coordinator role immediately, because the daemon is stopping (design §4, rule 12)."""
         self.lease.release_role()
         self._send_heartbeats(now)
         self._report(now)

@@ -32,7 +32,7 @@ class StartupConfig:
 
     @staticmethod
     def read(file_paths: FilePaths) -> StartupConfig:
-        """Read the files of this node. Raises OSError, ValueError, KeyError, TypeError or AttributeError."""
+        """Read the files of this node. May raise OSError, ValueError, KeyError, TypeError or AttributeError."""
         node = int(json.loads(file_paths.identity.read_text())["node"])
         saved = json.loads(file_paths.saved_cluster.read_text())
         settings = parse_heartbeat_settings(saved["cluster"])

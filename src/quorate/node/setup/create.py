@@ -271,7 +271,8 @@ def _fabric_prefix(
 def cluster_ip_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> dict[str, bytes]:
     """Build the store records, by key, of the built-in group that holds the cluster's virtual IP `address`.
 
-    etcd is not running yet, so they are saved in replica.json until the daemon first forms the cluster. Raises Refused.
+    etcd is not running yet, so they are saved in replica.json until the daemon first forms the cluster. May raise
+    Refused.
     """
     if problems := check_property_value(CLUSTER_ADDRESS_PROPERTY, address, "address"):
         raise Refused(problems)

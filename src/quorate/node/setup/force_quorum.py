@@ -76,7 +76,7 @@ ProgressCallback = Callable[[str], None]
 async def force_quorum(
     file_paths: FilePaths, plan: ForceQuorumPlan, *, author: str, at: str, report: ProgressCallback
 ) -> int:
-    """Force quorum according to `plan`, and return the store's last revision. Raises Refused.
+    """Force quorum according to `plan`, and return the store's last revision. May raise Refused.
 
     No process is left running. It is safe to retry after an interruption: nothing changes until the lost voters are
     removed from etcd, and each removal is final.

@@ -101,7 +101,7 @@ class AlertTask:
                     log.retry("alert", detail=f"an alert cannot be recorded now: {problem}")
 
     async def update_alerts(self, now_s: float) -> bool:
-        """Record the alerts that have begun or ended. Return True if there are any. Raises StoreError."""
+        """Record the alerts that have begun or ended. Return True if there are any. May raise StoreError."""
         revision = self._view.position.revision
         is_quiet = revision == self._seen_revision and not self._watch.has_pending and now_s < self._quiet_until_s
         if (is_quiet and not self.cannot_record) or now_s < self._next_check_s:
@@ -160,7 +160,7 @@ class AlertTask:
             self._busy.remove(name)
 
     async def record_results(self) -> None:
-        """Write the pending delivery results to their alerts' records in the store. Raises StoreError."""
+        """Write the pending delivery results to their alerts' records in the store. May raise StoreError."""
         for alert_id in dict.fromkeys(result.alert for result in self._results):
             results = [result for result in self._results if result.alert == alert_id]
             if (known := self._view.alerts.get(alert_id)) is not None:

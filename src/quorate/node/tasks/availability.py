@@ -54,7 +54,7 @@ class AvailabilityTask:
                 log.info("availability", detail=f"interruptions of groups are not recorded yet: {problem}")
 
     async def write(self) -> None:
-        """Write the changed availability records of groups, if this node is the coordinator. Raises StoreError."""
+        """Write the changed availability records of groups, if this node is the coordinator. May raise StoreError."""
         coordinator, wall_s = self._view.authority.coordinator, self._context.wall_time_s()
         if coordinator is None or self._view.cluster is None or not self._context.leads():
             self._cached_epoch = 0

@@ -59,7 +59,7 @@ class BackupTask:
                 log.retry("backup", detail=f"the status of scheduled backups cannot be written: {problem}")
 
     async def check(self) -> None:
-        """Take a scheduled backup if one is due, and record its result. Raises StoreError."""
+        """Take a scheduled backup if one is due, and record its result. May raise StoreError."""
         known, coordinator = self._view.cluster, self._view.authority.coordinator
         if known is None or coordinator is None or not self._context.leads():
             return

@@ -35,7 +35,7 @@ class StoredCheckpoint(LocalValue):
 async def read_stored_checkpoint(store: Store, resource: str, checkpoint_id: str) -> StoredCheckpoint:
     """Return the record and the content of a checkpoint, both read at the same revision.
 
-    Raises StoreUnavailable, StoreAlarm, CorruptData.
+    May raise StoreUnavailable, StoreAlarm, CorruptData.
     """
     key = keys.checkpoint_key(resource, checkpoint_id)
     snapshot = await store.read(
@@ -92,7 +92,7 @@ class CheckpointWriter:
         """Write `content` to etcd as a resource's checkpoint (its saved files), and return the new metadata record.
 
         `wanted` supplies the record's digest, time and node. Return None if the stored record is no longer `previous`,
-        or if this node no longer owns the resource's group. Raises StoreError.
+        or if this node no longer owns the resource's group. May raise StoreError.
         """
         guards = group_ownership_guards(self._view, self._node, resource)
         if guards is None:
@@ -130,7 +130,7 @@ class CheckpointWriter:
     ) -> Versioned[CheckpointState] | None:
         """Record in the store why a checkpoint cannot be saved, and the size limit that it would need.
 
-        The previously saved content is kept. Raises StoreError.
+        The previously saved content is kept. May raise StoreError.
         """
         before = previous.record if previous is not None else CheckpointState()
         return await self._update_record(

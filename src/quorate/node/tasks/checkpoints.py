@@ -300,7 +300,7 @@ class CheckpointCipher:
         return encryption.keyed_digest(key, packed), encryption.seal(key, packed, f"{resource}/{checkpoint.id}")
 
     def decrypt(self, stored: StoredCheckpoint, resource: str, checkpoint: Checkpoint) -> bytes:
-        """Return the packed file tree from the stored content of a checkpoint. Raises UnusableCheckpointError."""
+        """Return the packed file tree from the stored content of a checkpoint. May raise UnusableCheckpointError."""
         packed = stored.content
         if not checkpoint.secret:
             if hashlib.sha256(packed).hexdigest() != stored.state.digest:

@@ -56,7 +56,7 @@ class ClusterCertificateTask:
     async def check(self) -> None:
         """Issue a certificate if needed, and install the current one.
 
-        Raises StoreError, DecryptionError and OSError.
+        May raise StoreError, DecryptionError and OSError.
         """
         view, coordinator = self._context.view, self._context.view.authority.coordinator
         is_due = self._context.leads() and needs_new_certificate(view, self._context.wall_time_s())

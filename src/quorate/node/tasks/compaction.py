@@ -100,7 +100,7 @@ class CompactionTask:
             await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def check(self, now: float) -> None:
-        """Compact, defragment and read the alarms, if each is due. Raises EtcdError and StoreError."""
+        """Compact, defragment and read the alarms, if each is due. May raise EtcdError and StoreError."""
         self._checks += 1
         self._history.record(self._context.view.position.revision, now)
         due = self._history.compactable_revision(now)

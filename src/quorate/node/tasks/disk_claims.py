@@ -66,7 +66,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
 
 
 async def quorum_disk_conflicts(store: Store, device: str) -> tuple[Problem, ...]:
-    """Return a problem if `device` cannot be the quorum disk because a resource uses it. Raises StoreError."""
+    """Return a problem if `device` cannot be the quorum disk because a resource uses it. May raise StoreError."""
     try:
         uuid = await DiskExecutor(device, STORE_TIMEOUT_S).run(lambda: disk_ids.read_blkid_tag(device, "UUID"))
     except (OSError, DiskNotResponding):

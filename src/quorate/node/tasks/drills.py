@@ -59,7 +59,7 @@ class DrillTask:
                 log.retry("drill", detail=f"the drill cannot be recorded now: {problem}")
 
     async def step(self) -> None:
-        """Inject a failure if a running drill targets this node. Raises StoreError.
+        """Inject a failure if a running drill targets this node. May raise StoreError.
 
         On the coordinator (the elected leader node), also schedule, start or finish a drill if that is due.
         """

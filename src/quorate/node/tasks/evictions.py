@@ -43,7 +43,7 @@ class EvictionTask:
             await self._context.wait_for_next_check(CHECK_INTERVAL_S)
 
     async def check(self) -> None:
-        """Take the next step of every eviction. Raises EtcdError and StoreError."""
+        """Take the next step of every eviction. May raise EtcdError and StoreError."""
         wanted = [n for n, k in self._view.node_intents.items() if k.record.eviction is not None]
         wanted = [node for node in wanted if node in self._view.nodes]
         if not wanted and not (self._sweeps and self._view.evicted):

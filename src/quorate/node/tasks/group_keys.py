@@ -79,7 +79,7 @@ class GroupKeyValueHandler:
         self._rates: dict[tuple[_Writer, str], _RateLimiter] = {}
 
     async def handle(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
-        """Handle a key-value request of a program or a resource type. Raises StoreError and CorruptData."""
+        """Handle a key-value request of a program or a resource type. May raise StoreError and CorruptData."""
         known = self._context.view.resources.get(resource)
         if known is None:
             return error_response(409, error("assignment_over"))
@@ -125,7 +125,7 @@ class GroupKeyValueHandler:
     async def handle_attribute(
         self, resource: str, request: ProgramRequest, request_id: str, *, is_standby: bool = False
     ) -> ProgramAnswer:
-        """Handle an OCF agent's request for a node attribute. Raises StoreError and CorruptData.
+        """Handle an OCF agent's request for a node attribute. May raise StoreError and CorruptData.
 
         With `is_standby`, the agent runs a standby, and can change only this node's attributes.
         """

@@ -77,7 +77,7 @@ class IncidentTask:
             self._moves.update(self._view, changed, self._now_s())
 
     async def write(self) -> None:
-        """Record finished incidents and moves, if this node is the coordinator. Raises StoreError."""
+        """Record finished incidents and moves, if this node is the coordinator. May raise StoreError."""
         for incident in tuple(self._recorder.ended.values()):
             made = replace(incident, recorded_by=self._context.node)
             if await self._write_record(keys.INCIDENT + incident.id, made, None, self._surplus_incidents()):

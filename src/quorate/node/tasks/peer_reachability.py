@@ -1,4 +1,4 @@
-"""Check the other nodes for conditions that the records in etcd do not show. The cluster status reports them:
+"""Check the other nodes for conditions that the records in etcd do not show, for the cluster status.
 
 - A node has not been admitted to the cluster, but its etcd member works and so counts toward quorum.
 - Two nodes persistently miss each other's heartbeats (`core.network.blocked_heartbeats`).

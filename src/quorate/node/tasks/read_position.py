@@ -67,7 +67,7 @@ class LastReadRevisionTask:
                     log.warning("store", detail=f"{self._path} cannot be written: {problem}")
 
     async def is_ahead(self) -> bool:
-        """Return True if the store lacks changes that this node has read. Raises StoreError."""
+        """Return True if the store lacks changes that this node has read. May raise StoreError."""
         if self._previous is None:
             return False
         now = await self._store.read(keys=[keys.CLUSTER_FORMATION], timeout_s=STORE_READ_TIMEOUT_S)

@@ -43,7 +43,7 @@ class StoreChangeWaiter:
 async def write_status(context: NodeContext, kind: keys.StatusKind, known: Versioned[V] | None, status: V) -> bool:
     """Replace this node's status record `known` by compare-and-swap. Return False on a conflict.
 
-    The write also fails if the node's membership has changed, as after an eviction or a rejoin. Raises StoreError.
+    The write also fails if the node's membership has changed, as after an eviction or a rejoin. May raise StoreError.
     """
     key, member = keys.node_status_key(context.node, kind), context.view.authority.members[context.node]
     guards = (KeyUnchanged(keys.member_key(context.node), member.revision), unchanged_guard(key, known))

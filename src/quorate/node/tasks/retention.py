@@ -46,7 +46,7 @@ class RetentionTask:
             await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def check(self) -> None:
-        """Delete the history and tokens that exceed their age or count limit. Raises StoreError."""
+        """Delete the history and tokens that exceed their age or count limit. May raise StoreError."""
         known, coordinator = self._view.cluster, self._view.authority.coordinator
         if known is None or coordinator is None or not self._context.leads():
             return

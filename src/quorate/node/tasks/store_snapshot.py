@@ -72,7 +72,7 @@ class StoreSnapshotTask:
             )
 
     async def check(self) -> None:
-        """Write a snapshot if the store has changed since the last one. Raises StoreError."""
+        """Write a snapshot if the store has changed since the last one. May raise StoreError."""
         await self._clear_acknowledged_rollback()
         if self._view.cluster is None or self._view.position.revision <= self._saved_revision:
             return

@@ -35,7 +35,7 @@ class ValidationSession:
         self._reader, self._writer, self._process = reader, writer, process
 
     async def receive(self, kind: type[V]) -> V:
-        """Return the next message of the machine. Raises MachineUnreachable."""
+        """Return the next message of the machine. May raise MachineUnreachable."""
         try:
             async with asyncio.timeout(RESPONSE_TIMEOUT_S):
                 line = await self._reader.readline()
@@ -50,7 +50,7 @@ class ValidationSession:
             raise MachineUnreachable(str(problem)) from problem
 
     async def request(self, kind: type[V], message: bytes = b"") -> V:
-        """Send a message and return the response. Raises MachineUnreachable."""
+        """Send a message and return the response. May raise MachineUnreachable."""
         with contextlib.suppress(OSError):  # `receive` then fails too
             self._writer.write(message + b"\n")
             await self._writer.drain()
@@ -81,7 +81,7 @@ class ValidationSession:
 
 
 async def open_command_session(argv: Sequence[str]) -> ValidationSession:
-    """Start a command that runs `quorate validate --answer` on a machine. Raises MachineUnreachable."""
+    """Start a command that runs `quorate validate --answer` on a machine. May raise MachineUnreachable."""
     try:
         process = await start_child_program(argv, full_environment(), line_bytes=MAX_LINE_BYTES)
     except OSError as problem:

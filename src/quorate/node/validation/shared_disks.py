@@ -31,7 +31,7 @@ def open_disk_exclusively(disk: str) -> Disk:
 
 
 def open_disk_shared(disk: str) -> Disk:
-    """Open a disk that may be in use. Raises OSError."""
+    """Open a disk that may be in use. May raise OSError."""
     return open_disk(disk, timeout_s=SCSI_COMMAND_TIMEOUT_S)
 
 

@@ -57,11 +57,11 @@ class WitnessDirectory(LocalValue):
             ) from problem
 
     def write_record(self, record: WitnessHostState) -> None:
-        """Write this witness host's settings for the cluster. Raises OSError."""
+        """Write this witness host's settings for the cluster. May raise OSError."""
         write_file_atomically(self.record_path, encode(record))
 
     def write_keys(self, response: WitnessCertificates) -> None:
-        """Write this witness host's new certificate, and the CAs that it trusts. Raises OSError."""
+        """Write this witness host's new certificate, and the CAs that it trusts. May raise OSError."""
         write_file_atomically(self.pki / "node-ca.pem", response.ca_certificates.encode(), mode=0o644)
         write_file_atomically(self.pki / "node.pem", response.certificate.encode(), mode=0o644)
 
@@ -88,7 +88,7 @@ class WitnessDirectory(LocalValue):
         return frozenset(int(path.name, 16) for path in (self.path / "made").glob("*") if path.suffix != ".new")
 
     def mark_created(self, member: int) -> None:
-        """Record that the etcd member with this ID is about to be created. Raises OSError."""
+        """Record that the etcd member with this ID is about to be created. May raise OSError."""
         write_file_atomically(self.path / "made" / f"{member:x}", b"")
 
     def archive_data(self, member: int) -> None:

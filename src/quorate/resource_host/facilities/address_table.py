@@ -72,7 +72,7 @@ class AddressTable:
         return [route for route in self._static_routes if route.source == address]
 
     def restore(self, routes: tuple[StaticRoute, ...]) -> None:
-        """Re-add static routes that the kernel deleted when their source address was lost. Raises OSError."""
+        """Re-add static routes that the kernel deleted when their source address was lost. May raise OSError."""
         restore_routes(routes)
         self._static_routes += [route for route in routes if route not in self._static_routes]
 
@@ -106,7 +106,7 @@ class AddressTable:
             raise HoldRefused(str(problem)) from problem
 
     def add(self, address: InterfaceAddress, on_loss: Callable[[str], object]) -> None:
-        """Add a virtual IP to its interface. Call `on_loss` if the address or link is lost. Raises OSError."""
+        """Add a virtual IP to its interface. Call `on_loss` if the address or link is lost. May raise OSError."""
         if self._change_socket is None:
             self._change_socket = NetworkChangeSocket(self._handle_change)
             asyncio.get_running_loop().add_reader(self._change_socket.fileno(), self._change_socket.read)
@@ -118,7 +118,7 @@ class AddressTable:
         self._cached[address] = None
 
     def remove(self, address: InterfaceAddress) -> None:
-        """Remove an address from its interface, then from the packet filter. Raises OSError."""
+        """Remove an address from its interface, then from the packet filter. May raise OSError."""
         with self._lock:
             self._held.pop(address, None)
             self._routes().delete_address(address)

@@ -253,7 +253,7 @@ class MountManager(Mounts):
             await self._handles.release(self._resource_id, ReplicatedDiskHandle(minor))
 
     async def force_unmount_all(self) -> None:
-        """Forcibly unmount all of the resource's file systems, and take its DRBD devices down. Raises OSError."""
+        """Forcibly unmount all of the resource's file systems, and take its DRBD devices down. May raise OSError."""
         try:
             for path in list(self._held):
                 await self.cut(path)
@@ -361,7 +361,7 @@ def _inspect_device(device: str) -> tuple[str, FileSystemHandle | NetworkFileSys
 
 
 async def resolve_mount_source(name: str) -> str:
-    """Resolve a disk name to its device path. Return a network share unchanged. Raises DeviceMissing."""
+    """Resolve a disk name to its device path. Return a network share unchanged. May raise DeviceMissing."""
     try:
         return name if is_network_source(name) else await _find_device(name)
     except OSError as problem:

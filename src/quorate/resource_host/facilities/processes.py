@@ -324,11 +324,11 @@ class _SentinelRegistration:
         self._handle: Handle | None = None
 
     async def register(self, pid: int, start_time_ticks: int) -> None:
-        """Register the sandbox's init process with the sentinel. Raises HoldRefused."""
+        """Register the sandbox's init process with the sentinel. May raise HoldRefused."""
         await self._register(ProcessHandle(pid, start_time_ticks))
 
     async def register_cgroup(self, directory: Path) -> None:
-        """Register the cgroup of a sandbox that shares the host's PID namespace. Raises HoldRefused."""
+        """Register the cgroup of a sandbox that shares the host's PID namespace. May raise HoldRefused."""
         await self._register(CgroupHandle(str(directory)))
 
     async def _register(self, handle: Handle) -> None:
@@ -388,7 +388,7 @@ class ProgramLimiter:
         self._names = (f"quorate-{resource_id}-{number}" for number in itertools.count(1))
 
     def create_limits(self, program: Program) -> ProgramLimits:
-        """Create the cgroup for a program that is about to start. Raises CannotLimit."""
+        """Create the cgroup for a program that is about to start. May raise CannotLimit."""
         limits = CgroupLimits(program.max_processes, program.max_memory_mib)
         if limits == CgroupLimits():
             return ProgramLimits(program, None)

@@ -65,7 +65,7 @@ async def serve_request(
 async def _read(
     http: h11.Connection, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, from_root: bool
 ) -> ProgramRequest | None:
-    """Return the request, or None if it is too large. Raises ConnectionError or RemoteProtocolError."""
+    """Return the request, or None if it is too large. May raise ConnectionError or RemoteProtocolError."""
 
     async def next_event() -> object:
         while (event := http.next_event()) is h11.NEED_DATA:

@@ -44,7 +44,7 @@ class ProgramSocket:
         self._timer: asyncio.TimerHandle | None = None
 
     def open(self) -> str:
-        """Listen on the socket unless it is already open, and return its path. Raises OSError.
+        """Listen on the socket unless it is already open, and return its path. May raise OSError.
 
         Only root can connect at first. When a program is started, the socket is chowned to that program's user.
         """

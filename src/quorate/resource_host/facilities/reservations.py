@@ -30,7 +30,7 @@ SCSI_COMMAND_TIMEOUT_S: Final = 10.0
 
 
 def open_data_disk(disk: str) -> Disk:
-    """Open a disk for SCSI-3 persistent reservation commands. Raises DiskNotReservable and OSError."""
+    """Open a disk for SCSI-3 persistent reservation commands. May raise DiskNotReservable and OSError."""
     return open_disk(disk, timeout_s=SCSI_COMMAND_TIMEOUT_S)
 
 

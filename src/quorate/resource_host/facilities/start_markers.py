@@ -49,14 +49,14 @@ class StartMarkerStore:
         self._host = host
 
     def write(self, spec: Open, token: int, *, changes_more: bool) -> None:
-        """Write the marker file that records the start of an OCF resource. Blocks on fsync. Raises OSError."""
+        """Write the marker file that records the start of an OCF resource. Blocks on fsync. May raise OSError."""
         marker = StartMarker(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
         _write(self._volatile_path(spec.resource_id), marker)
         create_directory(self._directory, 0o700)
         _write(self._directory / f"{spec.resource_id}{START_MARKER_SUFFIX}", marker, durable=True)
 
     def update(self, spec: Open, live_properties: set[str]) -> None:
-        """Update the resource configuration that is saved in a start marker for a later `stop`. Raises OSError.
+        """Update the resource configuration that is saved in a start marker for a later `stop`. May raise OSError.
 
         Only the properties in `live_properties`, re-encrypted secrets and the flag `may_use_disk` are updated.
         """

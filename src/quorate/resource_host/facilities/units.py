@@ -153,7 +153,7 @@ class SystemdUnitManager(Units):
             await self._handles.release(self._resource_id, handle)
 
     async def kill_all(self) -> None:
-        """Kill every unit of the resource. Raises OSError."""
+        """Kill every unit of the resource. May raise OSError."""
         for unit in list(self._held):
             try:
                 await self.kill(unit)

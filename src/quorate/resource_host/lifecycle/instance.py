@@ -111,7 +111,7 @@ class ResourceHost(ResourceHostProtocol, Protocol):
         ...
 
     async def force_cleanup(self, resource_id: str) -> None:
-        """Forcibly remove all programs, addresses and units of a resource, bypassing its type. Raises OSError."""
+        """Forcibly remove all programs, addresses and units of a resource, bypassing its type. May raise OSError."""
         ...
 
 

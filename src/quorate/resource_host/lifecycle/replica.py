@@ -91,7 +91,7 @@ class ReplicaRunner:
         calls: ResourceTypeCaller,
         host: ReplicaInstanceProtocol,
     ) -> None:
-        """Load the replica's persistent state. Raises OSError or CorruptData."""
+        """Load the replica's persistent state. May raise OSError or CorruptData."""
         self.is_running = False
         """True if a standby's programs may be running."""
         self._resource_id, self._type, self._file, self._calls, self._host = resource_id, kind, file, calls, host

@@ -93,7 +93,7 @@ def custom_type_names() -> tuple[str, ...]:
 
 
 def load_type(name: str) -> type[ResourceType]:
-    """Import a custom resource type, and return its class. Raises TypeLoadError.
+    """Import a custom resource type, and return its class. May raise TypeLoadError.
 
     A type file is reloaded if it has changed. A package is loaded only once per process.
     """
@@ -102,7 +102,7 @@ def load_type(name: str) -> type[ResourceType]:
 
 
 def read_manifest(name: str) -> Manifest:
-    """Return the manifest of a type without loading its code into this process. Raises TypeLoadError.
+    """Return the manifest of a type without loading its code into this process. May raise TypeLoadError.
 
     The result is cached until the type's file or package version changes.
     """
@@ -122,7 +122,7 @@ def read_manifest(name: str) -> Manifest:
 
 
 def read_manifest_from_source(name: str, code: str) -> Manifest:
-    """Run a resource type's source code in a subprocess, and return its manifest. Raises TypeLoadError."""
+    """Run a resource type's source code in a subprocess, and return its manifest. May raise TypeLoadError."""
     try:
         result = _run_reader(name, "-", code=code.encode())
     except _NoResponse:
@@ -155,7 +155,7 @@ def _package_version(name: str) -> str:
 
 
 def load_versioned_manifest(name: str) -> Manifest:
-    """Load a type, and return its manifest with the version of its code. Raises TypeLoadError.
+    """Load a type, and return its manifest with the version of its code. May raise TypeLoadError.
 
     The version is the package version, or a prefix of the file's digest.
     """
@@ -169,7 +169,7 @@ def load_versioned_manifest(name: str) -> Manifest:
 
 
 def load_manifest_from_source(name: str, code: bytes) -> Manifest:
-    """Run a resource type's source code in this process, and return its manifest. Raises TypeLoadError."""
+    """Run a resource type's source code in this process, and return its manifest. May raise TypeLoadError."""
     path = Path(f"{name}.py")
     return _load_checked(path, lambda: _class_in_code(path, code)).manifest
 
@@ -180,7 +180,7 @@ def _mtime_ns(location: Path | str) -> int:
 
 @functools.cache
 def load_type_from(location: Path | str, mtime_ns: int = 0) -> type[ResourceType]:
-    """Load the class of a type from a file or from the import path `module:Class`. Raises TypeLoadError.
+    """Load the class of a type from a file or from the import path `module:Class`. May raise TypeLoadError.
 
     `mtime_ns` is only part of the cache key, so that a changed file is reloaded.
     """

@@ -404,7 +404,7 @@ def failure_message(action: str, result: CallEnd) -> str:
 
 
 def agent_type(type_name: str) -> type[OcfAgent]:
-    """Return the resource type for a name such as `ocf:heartbeat:nginx`. Raises AgentLoadError."""
+    """Return the resource type for a name such as `ocf:heartbeat:nginx`. May raise AgentLoadError."""
     provider, _, name = type_name.removeprefix(OCF_TYPE_PREFIX).partition(":")
     if refusal := unsupported_agent_reason(name) or unsupported_agent_reason(
         name, agent_metadata(provider, name).actions

@@ -78,7 +78,7 @@ def agent_path(provider: str, name: str) -> Path:
 
 
 def agent_metadata(provider: str, name: str) -> AgentMetadata:
-    """Return the metadata of an agent. Raises AgentLoadError."""
+    """Return the metadata of an agent. May raise AgentLoadError."""
     path = agent_path(provider, name)
     status = path.stat()
     return _read(path, provider, status.st_size, status.st_mtime_ns)

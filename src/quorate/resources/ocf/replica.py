@@ -323,7 +323,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
 
 def replicated_agent_type(type_name: str) -> type[OcfReplica]:
-    """Return the resource type for a name such as `ocf-replicated:heartbeat:redis`. Raises AgentLoadError."""
+    """Return the resource type for a name such as `ocf-replicated:heartbeat:redis`. May raise AgentLoadError."""
     name = type_name.removeprefix(REPLICATED_OCF_TYPE_PREFIX)
     return _create_type(name, agent_type(f"ocf:{name}"))
 

@@ -117,7 +117,7 @@ class Reconfigurer:
         self._program = await self._directories.binary_identity()
 
     async def apply_changes(self, wanted: Settings) -> None:
-        """Reload the server with changed properties, and update `pending`. Raise QueryFailed or ResourceFailed."""
+        """Reload the server with changed properties, and update `pending`. May raise QueryFailed or ResourceFailed."""
         if self._server.start_result == "answered":
             self._started = self._starting
         await self._save_state()

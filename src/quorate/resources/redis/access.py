@@ -78,7 +78,7 @@ class CredentialFiles:
         """The password of the cluster's user, for an administrator of the node."""
 
     async def write(self, user: str, credentials: Credentials, password_file: str) -> None:
-        """Write the CA, certificate and password files. Raise CannotComeOnlineHere or ResourceFailed."""
+        """Write the CA, certificate and password files. May raise CannotComeOnlineHere or ResourceFailed."""
         texts = {
             self.ca_file: credentials.authorities,
             self.certificate_file: credentials.certificate + credentials.key,
@@ -98,7 +98,7 @@ class CredentialFiles:
         await self._run(work)
 
     async def remove(self) -> None:
-        """Remove the CA, certificate and password files. Raise ResourceFailed."""
+        """Remove the CA, certificate and password files. May raise ResourceFailed."""
         if self._may_exist:
             await self._run(lambda: shutil.rmtree(self._directory, ignore_errors=True))
             self._may_exist = False

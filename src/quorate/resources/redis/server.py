@@ -224,7 +224,7 @@ class Server:
             raise ResourceFailed(str(problem)) from problem
 
     async def renew_credentials(self) -> None:
-        """Make the running server use the current credentials. Raise CommandFailed or ResourceFailed."""
+        """Make the running server use the current credentials. May raise CommandFailed or ResourceFailed."""
         previous, current = self._credentials, await self._current_credentials()
         if previous is None or current == previous:
             return
@@ -242,7 +242,7 @@ class Server:
         self._credentials = current
 
     async def require_tls_replication(self) -> None:
-        """Permanently disable unencrypted replication, which uses the clients' password. Raise CommandFailed."""
+        """Permanently disable unencrypted replication, which uses the clients' password. May raise CommandFailed."""
         if self.is_secured:
             return
         if self.follows_plaintext:
@@ -255,7 +255,7 @@ class Server:
         self.is_secured = True
 
     async def follow(self, address: str | None, *, plaintext: bool = False) -> None:
-        """Replicate from the primary at `address`, or from none if that is None. Raise CommandFailed.
+        """Replicate from the primary at `address`, or from none if that is None. May raise CommandFailed.
 
         With `plaintext`, connect without TLS, for a primary that an older Quorate has started.
         """
@@ -272,7 +272,7 @@ class Server:
         await self.send("REPLICAOF", *((address, str(port)) if address else DUMMY_PRIMARY_ADDRESS))
 
     async def state_at(self, address: str, *, plaintext: bool) -> RedisState | None:
-        """Query the replication state of a remote Redis, over TLS unless `plaintext`. Raise CommandFailed."""
+        """Query the replication state of a remote Redis, over TLS unless `plaintext`. May raise CommandFailed."""
         assert self._credentials is not None
         if plaintext:
             options, password = ["-p", str(self.settings.port)], self._started_with
@@ -337,7 +337,7 @@ class Server:
         return infer_lost_state(await self.send(*INFO_COMMAND), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:
-        """Store the dataset id and version in Redis, even if `maxmemory` blocks writes. Raise CommandFailed."""
+        """Store the dataset id and version in Redis, even if `maxmemory` blocks writes. May raise CommandFailed."""
         self._known = state
         try:
             await self.send(*state.store_command())

@@ -141,7 +141,7 @@ def _parse_state(text: str) -> RedisState:
 
 
 def _parse_offset(text: str) -> int:
-    """Parse a non-negative 63-bit integer, which fits into the cluster's records. Raise ValueError."""
+    """Parse a non-negative 63-bit integer, which fits into the cluster's records. May raise ValueError."""
     if not 0 <= int(text) < 1 << 63:
         raise ValueError(text)
     return int(text)

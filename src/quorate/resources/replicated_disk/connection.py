@@ -34,7 +34,7 @@ Endpoints = tuple[str, str, int]
 
 
 def connect(resource: str, endpoints: Endpoints, secret: str, *, discard_my_data: bool) -> None:
-    """Start connecting a DRBD resource to its peer. Raises OSError."""
+    """Start connecting a DRBD resource to its peer. May raise OSError."""
     numbers = (encode_attribute(kind, struct.pack("=I", value)) for kind, value in _NET_OPTIONS.items())
     settings = (
         encode_string(_SECRET, secret),
@@ -45,7 +45,7 @@ def connect(resource: str, endpoints: Endpoints, secret: str, *, discard_my_data
 
 
 def change_secret(endpoints: Endpoints, secret: str) -> None:
-    """Change the shared secret for a connection's next connection attempt. Raises OSError."""
+    """Change the shared secret for a connection's next connection attempt. May raise OSError."""
     _send_command(_CHANGE_CONNECTION, _addresses(endpoints), encode_string(_SECRET, secret))
 
 

@@ -299,7 +299,7 @@ def drbd_version_error(text: str) -> str:
 
 
 async def read_content(disk: str) -> DiskContent:
-    """Read the size, DRBD metadata and signatures of a disk that is not in use. Raises ResourceProblem."""
+    """Read the size, DRBD metadata and signatures of a disk that is not in use. May raise ResourceProblem."""
     content = await _on_disk(lambda path: _read_size_and_metadata(path, os.O_EXCL), disk)
     found = (await run_program("wipefs", "--noheadings", "--output", "TYPE", disk)).split()
     others = (one for one in found if one != "drbd" or content.metadata is None)  # DRBD 9's metadata differ
@@ -344,7 +344,7 @@ def _read_size_and_metadata(disk: str, flags: int = 0) -> DiskContent:
 
 
 async def run_program(*argv: str, timeout_s: float = PROGRAM_TIMEOUT_S) -> str:
-    """Run a system program, and return its output. Raises ResourceProblem."""
+    """Run a system program, and return its output. May raise ResourceProblem."""
     program, path = Path(argv[0]).name, {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     try:
         result = await ChildProgram(argv, timeout_s=timeout_s, environment=path, must_reap=True).run()

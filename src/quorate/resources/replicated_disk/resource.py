@@ -1,4 +1,4 @@
-"""The resource type Replicated Disk (DRBD). Decision 0267 gives the reasons for these rules:
+"""The resource type Replicated Disk (DRBD). Decision 0267 gives the reasons for these rules.
 
 1. A primary that loses its standby suspends I/O until the cluster has recorded the standby as out of sync.
 2. Each DRBD shared secret is used once. So a lost standby rejoins only through `rebuild`, while marked out of sync.

@@ -175,7 +175,7 @@ class LvmVolumeGroup(ResourceType):
             self.context.log(f"only linear and striped logical volumes are activated, but not {words}", level="warning")
 
     async def _claim(self, report: _Report) -> None:
-        """Register the disks as used by this resource, skipping missing ones. Raise ResourceProblem."""
+        """Register the disks as used by this resource, skipping missing ones. May raise ResourceProblem."""
         try:
             await self.context.mounts.claim([disk.pv_name for disk in report.pv if disk.pv_name.startswith("/")])
         except DeviceMissing as problem:

@@ -217,7 +217,7 @@ def _create_over_ssh(
 
 
 def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSettings) -> ClusterProposal:
-    """Validate the machines, and print the proposed nodes and networks. Raise Refused."""
+    """Validate the machines, and print the proposed nodes and networks. May raise Refused."""
     import asyncio
 
     from quorate.node.setup.create import option_problems

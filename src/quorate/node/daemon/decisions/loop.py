@@ -420,7 +420,7 @@ class DaemonStateMachine:
             self._send(CommitRequest(purposes.RecordWatchdogResets(), guards, writes))
 
     def _write_own_status(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
-        """Write this node's status records, but only while it is a cluster member (rule 14)."""
+        """Write this node's status records, but only while it is a cluster member (design §4, rule 14)."""
         if not self.is_up:
             return
         incarnation = self.membership.incarnation

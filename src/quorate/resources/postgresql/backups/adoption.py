@@ -44,7 +44,7 @@ class DataOrigin(Value, frozen=True, kw_only=True):
 
 
 class DataDirectoryReplacer:
-    """Replaces PostgreSQL's data directory with one that the administrator supplies. Raises ResourceProblem."""
+    """Replaces PostgreSQL's data directory with one that the administrator supplies. May raise ResourceProblem."""
 
     def __init__(self, directories: DirectoryManager, server: Server) -> None:
         self._directories, self._server = directories, server
@@ -134,7 +134,7 @@ class DataDirectoryReplacer:
 
 
 def read_system_id(directory: str) -> str | None:
-    """Return the system identifier of the database in a directory, or None if there is none. Raises OSError."""
+    """Return the system identifier of the database in a directory, or None if there is none. May raise OSError."""
     control = Path(directory, "global/pg_control")
     return str(int.from_bytes(read_head(str(control), 8), sys.byteorder)) if control.exists() else None
 

@@ -87,7 +87,7 @@ def parse_history(timeline: int, text: str) -> TimelineHistory:
 
 
 def parse_catalog(text: str) -> BackupCatalog:
-    """Parse the output of `pgbackrest info` for one stanza. Raise ResourceFailed."""
+    """Parse the output of `pgbackrest info` for one stanza. May raise ResourceFailed."""
     try:
         (stanza,) = msgspec.json.decode(text)
         if stanza["status"]["code"] == 99:

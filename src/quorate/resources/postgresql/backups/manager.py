@@ -268,7 +268,7 @@ class BackupManager:
         return True
 
     async def handle_job(self, body: Json) -> Json:
-        """Start a backup or restore job (idempotent by job id), and return its state. Raise ResourceProblem."""
+        """Start a backup or restore job (idempotent by job id), and return its state. May raise ResourceProblem."""
         request = msgspec.convert(body, DatabaseJobRequest)
         if not re.fullmatch("[a-z0-9]{1,32}", request.id):
             raise ResourceFailed("the id of a job must have 1 to 32 small letters and digits")

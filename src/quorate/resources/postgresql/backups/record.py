@@ -64,7 +64,7 @@ class BackupRecordStore:
         self._lock = asyncio.Lock()
 
     async def read(self) -> BackupRecord:
-        """Read the resource's backup state from the cluster database. Raise ResourceFailed."""
+        """Read the resource's backup state from the cluster database. May raise ResourceFailed."""
         try:
             stored = await self._context.stored_values.read(BACKUP_WRITE_PERMISSION_KEY)
             return decode(stored, BackupRecord) if stored else BackupRecord()
@@ -74,12 +74,12 @@ class BackupRecordStore:
             raise ResourceFailed(f"the record of the backups cannot be read: {problem}") from problem
 
     async def refresh(self) -> BackupRecord:
-        """Reload and cache the backup state that the primary has stored. Raise ResourceFailed."""
+        """Reload and cache the backup state that the primary has stored. May raise ResourceFailed."""
         self.value, self._token = await self.read(), None
         return self.value
 
     async def acquire(self) -> BackupRecord:
-        """Return the backup state for use by the primary. Raise ResourceFailed.
+        """Return the backup state for use by the primary. May raise ResourceFailed.
 
         On first use, generate and store the id with which this resource claims the backup repository.
         """

@@ -36,7 +36,7 @@ class RestorePlan(LocalValue, kw_only=True):
 
 
 async def plan_restore(repository: Repository, record: BackupRecord, request: DatabaseJobRequest) -> RestorePlan:
-    """Plan a restore from the newest backup that can reach the recovery target. Raise ResourceProblem."""
+    """Plan a restore from the newest backup that can reach the recovery target. May raise ResourceProblem."""
     catalog, target = await repository.catalog(), request.target
     if lacks_newest_backup(record, catalog) and not target.backup:
         raise ResourceFailed(

@@ -20,7 +20,7 @@ class BinariesNotFound(Exception):
 def find_bindir(settings: Settings, data_version: str, root: Path = Path("/")) -> Path:
     """Return the bindir for the major version `data_version`, or the newest bindir if `data_version` is "".
 
-    An existing database thus keeps its version when a newer PostgreSQL is installed. Raises BinariesNotFound.
+    An existing database thus keeps its version when a newer PostgreSQL is installed. May raise BinariesNotFound.
     """
     directories = [Path(settings.bin_directory)] if settings.bin_directory else _usual_directories(root)
     installed = {_version_in(directory): directory for directory in reversed(directories)}

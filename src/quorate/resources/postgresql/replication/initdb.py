@@ -17,7 +17,7 @@ WAL_SEGMENT_SIZE_MIB: Final = "4"
 
 
 async def create_database(context: Context, folders: DirectoryManager, server: Server) -> None:
-    """Run initdb in a data directory that has no database. Raise CannotComeOnlineHere or ResourceFailed."""
+    """Run initdb in a data directory that has no database. May raise CannotComeOnlineHere or ResourceFailed."""
     settings = server.settings
     if settings.take_over and not await folders.has_database(settings):
         raise no_data_error(settings.data_directory)

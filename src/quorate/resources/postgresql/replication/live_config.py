@@ -84,7 +84,7 @@ class LiveConfigManager:
         self._loaded_logins = await self._logins_in_files()
 
     async def load_properties(self) -> None:
-        """Reload the running server with the changed properties. Raise QueryFailed or ResourceFailed."""
+        """Reload the running server with the changed properties. May raise QueryFailed or ResourceFailed."""
         await self._write_properties()
         await self.load(self.current)
 
@@ -115,7 +115,7 @@ class LiveConfigManager:
         self._is_loaded = True
 
     async def check(self) -> None:
-        """Undo ALTER SYSTEM changes to cluster-managed settings. Raise QueryFailed.
+        """Undo ALTER SYSTEM changes to cluster-managed settings. May raise QueryFailed.
 
         Set `was_overridden` if the server's active replication settings differ from the expected ones.
         """
@@ -144,7 +144,7 @@ class LiveConfigManager:
         await self._write_changes()
 
     async def load_credentials(self) -> None:
-        """Reload renewed credentials, and terminate the sessions that use previous ones. Raise QueryFailed."""
+        """Reload renewed credentials, and terminate the sessions that use previous ones. May raise QueryFailed."""
         await self.write_credentials()
         for address, _ in await self._server.query(terminate_untrusted_replicas_sql(self._logins.credentials.issuers)):
             self._context.log(f"ending the replication to {address}: it has no valid certificate", level="warning")
@@ -164,7 +164,7 @@ class LiveConfigManager:
         """Block the acknowledgment of all commits from now on, and return the current end of the WAL.
 
         `statements` are executed before the block is verified. With `reject_clients`, also stop admitting clients.
-        Raise QueryFailed or ResourceFailed.
+        May raise QueryFailed or ResourceFailed.
         """
         nobody = replace(
             self.current,

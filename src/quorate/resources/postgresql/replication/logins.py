@@ -45,7 +45,7 @@ class LoginManager:
         return statements.create_replication_role_sql(generation), *statements.set_password_sql(self._stored_verifier)
 
     async def update_role_password(self) -> None:
-        """Keep the replication role's password up to date. Raise QueryFailed."""
+        """Keep the replication role's password up to date. May raise QueryFailed."""
         if (wanted := self._verifier) != self._stored_verifier:
             await self._server.query(*statements.set_password_sql(wanted))
             self._stored_verifier = wanted

@@ -88,11 +88,11 @@ class Rebuilder:
             return False
 
     async def failover_slots(self, primary: Replica) -> list[str]:
-        """Return the logical slots of the primary that should survive a failover. Raise QueryFailed."""
+        """Return the logical slots of the primary that should survive a failover. May raise QueryFailed."""
         return [name for (name,) in await self._query(primary, FAILOVER_SLOTS_QUERY, timeout_s=QUERY_TIMEOUT_S)]
 
     async def create_tablespaces(self, primary: Replica) -> None:
-        """Create directories for the primary's new tablespaces, or the standby would exit. Raise ResourceFailed."""
+        """Create directories for the primary's new tablespaces, or the standby would exit. May raise ResourceFailed."""
         with contextlib.suppress(QueryFailed):
             directories = [
                 directory
@@ -173,7 +173,7 @@ class Rebuilder:
         """Replace the local data with the primary's, using pg_rewind, a backup restore or pg_basebackup.
 
         Call this after `check`, with the server stopped. The caller must mark the data directory as complete
-        afterwards. The callback `from_backup` tries the restore, and returns True on success. Raise ResourceFailed.
+        afterwards. The callback `from_backup` tries the restore, and returns True on success. May raise ResourceFailed.
         """
         found = await self._directories.inspect(self._server.settings)
         if found.usable:

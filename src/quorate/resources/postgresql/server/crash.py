@@ -37,7 +37,7 @@ async def find_crash_in_log(directory: Path, data: Path) -> tuple[Failure, str] 
 
 
 def _collected_crash(data: Path, names: bytes) -> tuple[Failure, str] | None:
-    """Search the `logging_collector` log file for a server process killed by a signal. Raises OSError."""
+    """Search the `logging_collector` log file for a server process killed by a signal. May raise OSError."""
     if (named := _LOG_FILE.match(names)) is None:
         return None
     end = read_tail(str(data / os.fsdecode(named[1])), LOG_TAIL_BYTES)

@@ -257,7 +257,7 @@ class DirectoryManager:
 
 
 def data_version(settings: Settings) -> str:
-    """Return the major version in the data directory's PG_VERSION, or "" if that is missing. Raise OSError."""
+    """Return the major version in the data directory's PG_VERSION, or "" if that is missing. May raise OSError."""
     try:
         return read_head(f"{settings.data_directory}/PG_VERSION", 10).decode(errors="replace").strip()
     except (FileNotFoundError, NotADirectoryError):

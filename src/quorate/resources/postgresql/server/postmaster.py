@@ -215,7 +215,7 @@ class Server:
         return fault and f"PostgreSQL {fault}"
 
     async def merge_cas(self) -> None:
-        """Merge the administrator's client CAs, if any, with the resource's. Raise ResourceFailed."""
+        """Merge the administrator's client CAs, if any, with the resource's. May raise ResourceFailed."""
         if given := custom_tls_files(self.settings).get("ssl_ca_file"):
             files = (str(self._directory / CA_FILE), given, str(self._directory / MERGED_CA_FILE))
             result = await self.run(*shell_command(MERGE_CA_FILES_SCRIPT, self.settings.data_directory, *files))
@@ -275,7 +275,7 @@ class Server:
         return result.output.count("has already been removed") >= 10  # a few are normal at a timeline switch
 
     async def query(self, *statements: str, kind: str = "", timeout_s: float = QUERY_TIMEOUT_S) -> list[Row]:
-        """Execute SQL statements on a persistent local connection, and return all rows. Raise QueryFailed.
+        """Execute SQL statements on a persistent local connection, and return all rows. May raise QueryFailed.
 
         `kind` holds extra conninfo parameters, such as `REPLICATION_CONNINFO`. Each value has a separate connection.
         """
@@ -298,7 +298,7 @@ class Server:
         return f"{self._directory}/{SOCKET_DIRECTORY}/.s.PGSQL.{self.settings.port}"
 
     async def session(self, kind: str = "") -> Session:
-        """Return the persistent local connection with the extra conninfo parameters `kind`. Raise QueryFailed."""
+        """Return the persistent local connection with the extra conninfo parameters `kind`. May raise QueryFailed."""
         session = self._sessions.get(kind)
         if session is None or not session.is_open:
             source = f"{local_conninfo(self.settings, str(self._directory))} {kind}"

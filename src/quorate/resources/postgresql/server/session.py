@@ -42,7 +42,7 @@ class Session:
 
     @classmethod
     async def open(cls, conninfo: str) -> Session:
-        """Connect to the server in the conninfo string `conninfo`. Raise QueryFailed."""
+        """Connect to the server in the conninfo string `conninfo`. May raise QueryFailed."""
         # The import costs 10 MB and 0.1 s. It needs libpq, which every node with PostgreSQL has.
         from psycopg import pq
 
@@ -70,7 +70,7 @@ class Session:
         return self._connection.status == pq.ConnStatus.OK
 
     async def execute(self, statement: str) -> list[Row]:
-        """Execute a statement, and return its rows. Raise QueryFailed."""
+        """Execute a statement, and return its rows. May raise QueryFailed."""
         from psycopg import Error, pq
 
         try:
@@ -93,7 +93,7 @@ class Session:
         return rows
 
     async def execute_with_retry(self, statement: str) -> list[Row]:
-        """Execute a statement, and retry it whenever the server cancels it. Raise QueryFailed.
+        """Execute a statement, and retry it whenever the server cancels it. May raise QueryFailed.
 
         On a busy machine, a short `statement_timeout` can cancel any statement. PostgreSQL then sometimes reports a
         "user request" as the cause, so the cause is ignored.
