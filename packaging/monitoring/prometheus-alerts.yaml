@@ -105,8 +105,8 @@ groups:
 
       - alert: QuorateDatabaseSlow
         expr: >-
-          sum by (cluster, operation) (rate(quorate_database_request_duration_seconds_sum[5m]))
-          / sum by (cluster, operation) (rate(quorate_database_request_duration_seconds_count[5m])) > 0.1
+          sum by (cluster, operation) (rate(quorate_store_request_duration_seconds_sum[5m]))
+          / sum by (cluster, operation) (rate(quorate_store_request_duration_seconds_count[5m])) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:

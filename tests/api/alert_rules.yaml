@@ -37,10 +37,10 @@ tests:
       - {series: 'quorate_path_works{cluster="good", instance="n1", peer="n2", network="a"}', values: 0x70}
       - {series: 'quorate_path_heartbeat_loss_ratio{cluster="good", instance="n1", peer="n3", network="a"}', values: 0.02x70}
       - {series: 'quorate_path_works{cluster="good", instance="n1", peer="n3", network="a"}', values: 1x70}
-      - {series: 'quorate_database_request_duration_seconds_sum{cluster="bad", operation="read"}', values: 0+30x70}
-      - {series: 'quorate_database_request_duration_seconds_count{cluster="bad", operation="read"}', values: 0+60x70}
-      - {series: 'quorate_database_request_duration_seconds_sum{cluster="good", operation="read"}', values: 0+1x70}
-      - {series: 'quorate_database_request_duration_seconds_count{cluster="good", operation="read"}', values: 0+60x70}
+      - {series: 'quorate_store_request_duration_seconds_sum{cluster="bad", operation="read"}', values: 0+30x70}
+      - {series: 'quorate_store_request_duration_seconds_count{cluster="bad", operation="read"}', values: 0+60x70}
+      - {series: 'quorate_store_request_duration_seconds_sum{cluster="good", operation="read"}', values: 0+1x70}
+      - {series: 'quorate_store_request_duration_seconds_count{cluster="good", operation="read"}', values: 0+60x70}
       - {series: 'quorate_node_lease_lowest_remaining_seconds{cluster="bad"}', values: 0.1x70}
       - {series: 'quorate_node_lease_duration_seconds{cluster="bad"}', values: 1.4x70}
       - {series: 'quorate_node_info{cluster="bad", node="n1", version="1"}', values: 1x70}

@@ -6,6 +6,7 @@ import os
 import pty
 import subprocess
 import sys
+import sysconfig
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
@@ -20,6 +21,7 @@ from quorate.start import STATUS_COMMAND_PATHS
 
 QUICK = """
 import sys
+import sysconfig
 from quorate import start
 sys.modules.update(dict.fromkeys(("click", "httpx2", "msgspec", "rich", "typing")))  # they cannot be imported now
 start.RESPONSE_TIMEOUT_S = 120.0
@@ -143,7 +145,7 @@ EVERYDAY = (
     *("group list web", "resource show site", "resource set site restart_threshold=2 --dry-run"),
     *("node show node1", "explain group web", "history list", "incident list"),
 )
-LIBRARIES = {"quorate", "click", "msgspec", "typing_extensions"}
+LIBRARIES = {"quorate", "click", "msgspec", "typing_extensions", sysconfig._get_sysconfigdata_name()}  # type: ignore[attr-defined]
 SLOW = (
     *("asyncio", "concurrent", "email", "hashlib", "http", "importlib.metadata", "logging", "ssl", "subprocess"),
     *("quorate.api", "quorate.control", "quorate.node.daemon", "quorate.resources", "quorate.sdk"),

@@ -288,4 +288,4 @@ def test_directory_that_a_user_could_replace_by_a_link_after_the_start_is_not_sh
     """Samba follows the path again for each client."""
     (node.folder / "inner").mkdir()
     refusal = node.refusal(node.samba(directory=str(node.folder / "inner")))
-    assert f"folder is not safe: every user can change the directory {node.folder};" in refusal
+    assert f"directory is not safe: every user can change the directory {node.folder};" in refusal

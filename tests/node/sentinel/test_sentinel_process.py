@@ -80,7 +80,7 @@ def test_node_forms_its_cluster_stops_cleanly_and_can_start_again(node: Node) ->
     node.until(lambda: bool(lease.search(node.get("/metrics") or b"")))
     metrics = (node.get("/metrics") or b"").decode()
     assert "quorate_cluster_has_quorum 1.0" in metrics
-    assert re.search(r'\nquorate_database_request_duration_seconds_count{operation="read"} [1-9]', metrics)
+    assert re.search(r'\nquorate_store_request_duration_seconds_count{operation="read"} [1-9]', metrics)
 
     assert node.sentinel is not None
     node.sentinel.terminate()
