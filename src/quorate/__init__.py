@@ -1,4 +1,4 @@
-"""Quorate: a failover cluster for Linux that explains itself."""
+"""Quorate: a failover cluster for Linux that can explain each of its decisions."""
 
 import os
 

@@ -1,7 +1,6 @@
-"""Polyfill the system calls that Python lacks if it was built against an old libc, as on conda-forge.
+"""Add the pidfd and memfd functions that Python lacks if it was built against an old libc.
 
-The polyfills are patched into `os` and `signal` under the standard names, so other modules call them as usual. `ctypes`
-is imported lazily, because every CLI command loads this module.
+The polyfills are patched into `os` and `signal` under the standard names, so other modules call them as usual.
 """
 
 import os

@@ -1,7 +1,7 @@
 """Parse DER certificates with the `cryptography` library (decision 0227).
 
-The import is slow, so it is lazy: a daemon that has just started must renew its lease first. To avoid blocking an event
-loop later, call `preload_cryptography` in a thread.
+The library is imported lazily, because the slow import would delay the daemon's first lease renewal. Call
+`preload_cryptography` in a thread, so that the import does not block an event loop later.
 """
 
 from __future__ import annotations

@@ -54,7 +54,7 @@ def main() -> None:
 
 
 def fetch_status_output(argv: list[str]) -> str:
-    """Fetch a status command's output from the daemon. A result of "" or an exception means: use the full CLI."""
+    """Fetch a status command's output from the daemon. Return "" or raise if the full CLI must run instead."""
     as_json = argv[-1:] == ["--json"]
     path = STATUS_COMMAND_PATHS.get(" ".join(argv[:-1] if as_json else argv))
     if path is None or any(map(os.environ.get, _OTHER_ENDPOINT)) or not sys.stdout:
@@ -97,7 +97,7 @@ def _fetch(path: str, accepted: str) -> str:
 def _terminal_width() -> int:
     """Return the terminal width as `rich` determines it.
 
-    Return 0 if COLUMNS is not a number. The daemon rejects that width.
+    Return 0 if COLUMNS is not a number. The daemon then rejects the request, and the full CLI runs instead.
     """
     columns = os.environ.get("COLUMNS")
     if columns:
@@ -117,7 +117,7 @@ def _shows_unicode() -> bool:
 
 
 def _print(text: str) -> None:
-    """Print the daemon's text, which it has already sanitized for terminals."""
+    """Print text from the daemon. The daemon has already sanitized it for terminals."""
     try:
         sys.stdout.write(text)
         sys.stdout.flush()

@@ -21,7 +21,7 @@ MAX_BACKUP_BYTES: Final = 512 << 20
 
 
 def backup_name(manifest: BackupManifest) -> str:
-    """Return a backup's file name from cluster name, time and revision. The names sort chronologically."""
+    """Return a backup's file name, built from the cluster name, the time and the database revision."""
     cluster = re.sub(r"[^A-Za-z0-9-]+", "_", manifest.cluster_name) or "cluster"
     at = re.sub(r"[^0-9TZ]", "", manifest.at.partition(".")[0]) + "Z"
     return f"quorate-{cluster}-{at}-r{manifest.generation}.{manifest.revision}{BACKUP_FILE_SUFFIX}"
@@ -80,10 +80,10 @@ def scheduled_backup_name(manifest: BackupManifest) -> str:
 
 
 def remove_old_backups(directory: Path, cluster_id: str, keep: int, now_s: float) -> tuple[Path, ...]:
-    """Delete all but the newest `keep` scheduled backups, and stale partial files. Return the deleted paths.
+    """Delete stale partial files, and all scheduled backups except the newest `keep`. Return the deleted paths.
 
-    Manual backups and those of other clusters are never deleted. Backups are ordered by revision, because the nodes'
-    clocks may differ. May raise OSError.
+    Manual backups and those of other clusters are never deleted. Backups are ordered by database revision, because the
+    nodes' clocks may differ. May raise OSError.
     """
     own = re.compile(rf"quorate-scheduled-{re.escape(cluster_id)}-[0-9T]+Z-r(\d+)\.(\d+)\.tar")
     partial = re.compile(rf"\.{own.pattern}\.[0-9a-f]+\.partial")

@@ -1,7 +1,6 @@
 """Save and load client contexts: the endpoints and credentials for connecting to a cluster remotely.
 
 Contexts are stored in `~/.config/quorate/profiles`, or in `$QUORATE_ROOT/etc/quorate/profiles` if QUORATE_ROOT is set.
-That variable gives each of several nodes on one machine its own files.
 """
 
 from __future__ import annotations
@@ -64,7 +63,7 @@ def write_context_files(directory: int, context: ClientContext) -> None:
 
 @contextlib.contextmanager
 def create_context_directory(directory: Path) -> Iterator[int]:
-    """Create a new directory for a client context, yield its descriptor, and remove it on an error.
+    """Create a directory for a client context, and yield its descriptor. Remove the directory on an error.
 
     Raises Refused if the directory already exists: another user could have created it to read the private key.
     """

@@ -1,4 +1,4 @@
-"""Read the UUID of a file system or LVM physical volume, which is independent of device name and node."""
+"""Read the UUID of a file system or LVM physical volume. Unlike a device name, the UUID is the same on all nodes."""
 
 from __future__ import annotations
 

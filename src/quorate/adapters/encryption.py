@@ -1,7 +1,6 @@
-"""Encrypt secret properties and secret checkpoints (saved files of resources) with AES-256-GCM.
+"""Encrypt the secret properties and secret files of resources with AES-256-GCM.
 
-Each ciphertext is bound to its object by associated data, so it cannot be copied to another object (behaviours 02 §9.2,
-CK-07). `cryptography` is imported lazily, because it takes 10 MB of memory.
+Associated data binds each ciphertext to its object, so a copy in another object fails to decrypt (behaviours 02 §9.2).
 """
 
 from __future__ import annotations
@@ -26,9 +25,9 @@ MAX_KEYRING_BYTES: Final = 1 << 16
 
 
 class Keyring:
-    """Encrypts and decrypts secret properties with keys that are re-read on every use.
+    """Encrypts and decrypts secret properties. The key file is read again for every operation.
 
-    The key file has one key per line, as `NAME HEX`, the newest last.
+    The key file has one key per line, as `NAME HEX`. The last line has the newest key.
     """
 
     def __init__(self, read: Callable[[], bytes]) -> None:
@@ -88,9 +87,9 @@ def generate_key() -> bytes:
 
 
 def derive_passphrase_key(pass_phrase: str, form: ScryptParameters) -> str:
-    """Derive a key from a passphrase with scrypt, and return it as a key file line: `NAME HEX`.
+    """Derive a key from a passphrase with scrypt, and return the key as a key file line: `NAME HEX`.
 
-    Takes about 0.5 s and 128 MB. Raises DecryptionError if `form` has non-default parameters or an invalid salt.
+    Takes about 0.5 s and 128 MB. Raises DecryptionError unless `form` has the default scrypt costs and a valid salt.
     """
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
@@ -106,7 +105,7 @@ def new_scrypt_parameters() -> ScryptParameters:
 
 
 def derive_checkpoint_key(secret: bytes) -> bytes:
-    """Derive the key that encrypts saved resource files (checkpoints) from a keyring key, with HKDF."""
+    """Derive the encryption key for checkpoints (saved resource files) from the master key `secret`, with HKDF."""
     from cryptography.hazmat.primitives import hashes
     from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
@@ -122,7 +121,7 @@ def seal(key: bytes, data: bytes, purpose: str) -> bytes:
 
 
 def decrypt(key: bytes, sealed: bytes, purpose: str) -> bytes:
-    """Decrypt AES-GCM nonce and ciphertext, with `purpose` as associated data. May raise DecryptionError."""
+    """Decrypt a nonce plus AES-GCM ciphertext. `purpose` is the associated data. May raise DecryptionError."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 

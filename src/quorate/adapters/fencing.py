@@ -71,7 +71,7 @@ class FenceAgentRunner:
 
 
 def _quote(value: str) -> str:
-    """Quote a value that an agent would alter: agents strip trailing blanks and one pair of quotes.
+    """Quote a fence agent parameter that ends in whitespace or is enclosed in quotes, which agents would strip.
 
     Other values stay unquoted, because agents not written in Python would keep the quotes.
     """

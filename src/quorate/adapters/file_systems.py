@@ -1,8 +1,7 @@
 """Release a local or network file system, so that another node can mount it.
 
-A local file system counts as released when its device can be opened with O_EXCL. The mount table is no evidence,
-because another mount namespace may still have the mount. A network file system counts as released when no process has
-it in its mount table.
+A local file system counts as released when its device can be opened with O_EXCL, which also detects mounts in other
+namespaces. A network file system counts as released when no process has it in its mount table.
 
 A busy ext4 or XFS file system is shut down by ioctl, so that no more I/O reaches the device. Other file systems are
 unmounted after the processes that use them are killed.
@@ -130,9 +129,9 @@ def mount_detached(device: str, kind: str) -> int:
 
 
 def has_file_system_failed(mount: Mount) -> bool:
-    """Return True if the kernel has blocked writes after an error, although the mount is still read-write.
+    """Return True if the kernel blocks writes to this file system after an error, although it is mounted read-write.
 
-    Detects this for XFS, and since Linux 6.15 for ext4. The check never waits for the disk.
+    This works for XFS, and since Linux 6.15 for ext4. The check never waits for the disk.
     """
     if mount.type != "xfs":
         return not mount.options.isdisjoint({"emergency_ro", "shutdown"})
@@ -283,9 +282,9 @@ def _release_marker_path(number: int) -> Path:
 
 
 def force_release(device: str, number: int) -> int:
-    """Fork a child that stops all writes from this node to a block device. Raises OSError if the fork fails.
+    """Fork a child that stops all writes from this node to a block device, and return the child's pidfd.
 
-    Return the child's pidfd, and expect another call after the child exits. Return -1 once a child has succeeded.
+    Call this again after the child exits. Return -1 if an earlier child has succeeded. May raise OSError.
     """
     mounts = mounts_of_device(device, number)
     # The marker is void if the file system was mounted again after it was written.
@@ -298,9 +297,9 @@ def force_release(device: str, number: int) -> int:
 
 
 def force_release_network_fs(source: str) -> int:
-    """Fork a child that kills the processes using a network file system, and unmounts it. May raise OSError.
+    """Fork a child that kills the processes using a network file system and unmounts it. Return the child's pidfd.
 
-    Return the child's pidfd, and expect another call after the child exits. Return -1 once the mount is gone.
+    Call this again after the child exits. Return -1 if the file system is no longer mounted. May raise OSError.
     """
     if is_released(source):
         return -1
@@ -326,7 +325,7 @@ def _kill_and_unmount(mounts: list[Mount], *, force: bool = False) -> None:
 
 
 def _unmount_later(mounts: list[Mount]) -> None:
-    """Retry the unmounts in a forked child. Both parent and child return, so the caller must then exit."""
+    """Fork a child that retries the unmounts. This function returns in both processes, and both must then exit."""
     if os.fork() == 0:
         for _ in range(MAX_UNMOUNT_ATTEMPTS):
             if not unmount_all([mount for mount in all_mounts() if _identity(mount) in map(_identity, mounts)]):

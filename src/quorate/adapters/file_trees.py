@@ -34,7 +34,7 @@ _DIRECTORY: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 class TreeTooLarge(Exception):
     """Raised if a directory tree exceeds a limit on its size, depth, file count or xattrs.
 
-    If the caller's size limit was exceeded, `size_bytes` is the tree's size. For the other, fixed limits it is 0.
+    `size_bytes` is the tree's size if the tree exceeded the caller's `limit_bytes`, and 0 for all other limits.
     """
 
     def __init__(self, why: str, size_bytes: int = 0) -> None:
@@ -275,10 +275,10 @@ def _put_file(directory: int, name: str, entry: FileEntry) -> None:
 
 @contextlib.contextmanager
 def _private_directory(directory: int) -> Iterator[int]:
-    """Create and open a private temporary directory inside `directory`. May raise OSError, TreeModifiedError.
+    """Create a directory for staging new files inside `directory`. Only this process's user can access it.
 
-    New files are staged there. Otherwise the owner of `directory` could move a new symlink away while root still owns
-    it, and root would later follow it.
+    This prevents a symlink attack: the owner of `directory` could otherwise move a new, still root-owned symlink to a
+    place where root follows it. May raise OSError, TreeModifiedError.
     """
     name = f".quorate-{secrets.token_hex(6)}.partial"
     os.mkdir(name, 0o700, dir_fd=directory)

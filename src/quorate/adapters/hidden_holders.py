@@ -1,8 +1,8 @@
-"""Find processes that keep a file system busy without an open file on a visible mount.
+"""Find processes that keep a file system busy, although they have no open file on its mount.
 
-There are three ways: a private copy of the mount in another mount namespace (`unshare -Urm`), a memory-mapped file, or
-a file descriptor queued in a Unix socket. The kernel does not reveal which file is queued, so processes with queued
-descriptors are killed only as a last resort.
+Such a process has the file system mounted in another namespace, has a file memory-mapped, or has a file descriptor
+queued in a Unix socket. The kernel does not reveal which file a queued descriptor refers to, so those processes are
+killed only as a last resort.
 
 Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
@@ -41,7 +41,7 @@ def iter_process_dirs() -> Iterator[Path]:
 
 
 def signal_namespace_holders(source: str, number: int, signal_number: int) -> list[str]:
-    """Signal processes that still mount the file system in a non-root user's namespace. Return their names.
+    """Signal processes that have the file system mounted in a non-root user's namespace. Return their names.
 
     Call this only after unmounting, so that only private copies of the mount remain. `number` is the device number, and
     is ignored for a network file system. Root's namespaces are skipped, because they belong to system services.
@@ -60,7 +60,7 @@ def signal_namespace_holders(source: str, number: int, signal_number: int) -> li
 
 
 def list_suspected_holders(source: str, number: int) -> list[str]:
-    """Describe each process that may keep the file system busy, and why. Confirmed holders come first."""
+    """Describe each process that may keep the file system busy, and why. Processes that certainly do so come first."""
     named = []
     for process, reason in sorted(_suspects(source, number).items(), key=lambda found: found[1] == REASON_FD_IN_SOCKET):
         with contextlib.suppress(OSError):  # the process has exited
@@ -69,10 +69,10 @@ def list_suspected_holders(source: str, number: int) -> list[str]:
 
 
 def kill_unprivileged_holders(source: str, number: int) -> list[str]:
-    """Kill unprivileged processes that keep the file system busy without an open file. Return their names.
+    """Kill non-root processes that have a file of the file system memory-mapped. Return their descriptions.
 
-    Processes that have mapped one of its files are killed. If no holder is confirmed, regular users' processes with a
-    descriptor stuck in a Unix socket are killed. System services are spared, because anybody can send them one.
+    If no process provably keeps the file system busy, kill regular users' processes that have an unread descriptor in a
+    Unix socket. System services are spared, because anybody can send them a descriptor.
     """
     found, named = _suspects(source, number), list[str]()
     chosen = REASON_FD_IN_SOCKET if set(found.values()) == {REASON_FD_IN_SOCKET} else REASON_FILE_MAPPED

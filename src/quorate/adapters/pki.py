@@ -1,7 +1,7 @@
 """Create the cluster's CAs, and issue certificates (design §8). Keys are EC P-256, and all data is PEM.
 
-The node CA signs the certificates of etcd and of the REST server. The user CA signs those of REST API clients, and is
-separate so that etcd rejects users. Certificates carry no permissions: the cluster database assigns permissions to
+The node CA signs the certificates of etcd and of the REST server. A separate user CA signs the certificates of REST API
+clients, so etcd does not accept those. Certificates carry no permissions: the cluster database assigns permissions to
 public keys (`control.execution.access`).
 
 Each replicated resource, such as PostgreSQL, has a CA of its own that grants no access to the cluster (decision 0225).

@@ -172,7 +172,7 @@ class ProgramCgroup:
 
 @functools.cache
 def cached_controllers() -> CgroupControllers:
-    """Return the cgroup controllers as detected by the first call, even if this process changes cgroup later."""
+    """Detect this machine's cgroup controllers on the first call, and return the cached result on later calls."""
     return find_controllers()
 
 

@@ -250,7 +250,7 @@ async def _limit_joins(request: Request, route: Route, join_slots: asyncio.Semap
 
 
 async def _check_preview(route: Route, call: ApiCall[Any], request: Request) -> None:
-    """Repeat the dry run, and raise Refused unless its digest matches the `if_preview` query parameter."""
+    """Repeat the dry run. Raise Refused if the hash of its result differs from the `if_preview` parameter."""
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
     except DryRunFinished as previewed:
@@ -385,8 +385,8 @@ def _sign_out_endpoint(sign_ins: SessionManager) -> Endpoint:
 class _EndpointWrapper:
     """An ASGI wrapper that identifies the caller, applies rate limits and turns exceptions into responses.
 
-    For a request from the web console, the caller is the session's user. For a request that another node forwarded, it
-    is the original caller. Forwarded requests are accepted only on routes that must run on a specific node.
+    A web console request runs as the signed-in user. A request forwarded by another node runs as its original sender,
+    and is accepted only on routes that must run on a specific node.
     """
 
     def __init__(

@@ -53,13 +53,13 @@ class NoInput(Value, frozen=True, kw_only=True):
 
 
 def until_committed(view: ClusterView, done: ChangeResult) -> WaitCondition:
-    """Return a wait condition that is already met, for changes that take effect when they are committed."""
+    """Return a wait condition that is always met. Use it for a change that takes effect as soon as it is committed."""
     del view, done
     return lambda view: "done"  # noqa: ARG005
 
 
 def changed_node_number(view: ClusterView, done: ChangeResult) -> int:
-    """Return the number of the node that the change `done` applies to. Raises Refused if `done.id` is invalid."""
+    """Return the number of the node that a change targets. `done` is the change's result. May raise Refused."""
     number = parse_uint(done.id)
     if number is None:
         raise Refused(
@@ -162,7 +162,7 @@ class ApiCall(LocalValue, Generic[InputT]):
     ) -> CommittedChange[ChangeResult] | None:
         """Return the change that is already committed under the idempotency key `change_id`, or None.
 
-        If the cluster database is unavailable, raise Refused for an invalid request, and otherwise TemporarilyRefused.
+        If the cluster database is unavailable, raise TemporarilyRefused, or Refused if the request is invalid anyway.
         """
         try:
             return await find_committed_change(self.context, change_id, self.author)
@@ -176,8 +176,8 @@ class ApiCall(LocalValue, Generic[InputT]):
     ) -> ChangeResponse:
         """Commit the transaction that `command` builds. If the request has `wait_s`, wait for the effect.
 
-        `until` returns the condition to wait for. With `steady`, the condition must hold for some time, because a
-        resource may fail right after it starts.
+        The callback `until` builds the condition to wait for. If `steady` is True, the condition must hold for some
+        time, because a resource may fail right after it starts.
         """
         context, wait_s = self.context, self.wait_s  # reject an invalid parameter before changing anything
         began_s = context.wall_time_s()
@@ -216,7 +216,7 @@ class ApiCall(LocalValue, Generic[InputT]):
 
 
 def _lazy_condition(until: ConditionFactory, done: ChangeResult) -> WaitCondition:
-    """Return a wait condition that calls `until` only on first use, once the cluster state includes the change."""
+    """Return a wait condition that is built lazily: the factory `until` is called when it is first checked."""
     found: list[WaitCondition] = []
 
     def check(view: ClusterView) -> WaitOutcome:
@@ -244,7 +244,7 @@ HandlerT = TypeVar("HandlerT", bound=Callable[[Any], Awaitable[Value]])
 
 
 def single_change_handler(handler: HandlerT) -> HandlerT:
-    """Mark a handler as usable in a batch. The handler must do nothing but call `ApiCall.run_change` once."""
+    """Register an API handler that makes exactly one `ApiCall.run_change` call, and so can be used in a batch."""
     SINGLE_CHANGE_HANDLERS.add(handler)
     return handler
 
@@ -257,9 +257,9 @@ def command_handler(
 ) -> Callable[[ApiCall[Any]], Awaitable[ChangeResponse]]:
     """Turn `command`, a function that builds a cluster database transaction, into an API handler.
 
-    `command` receives the cluster state, the object name from the URL (if any), the request body (if any) and the
-    `ChangeContext`. Route-specific query parameters become boolean keyword arguments. See `ApiCall.run_change` for
-    `until` and `steady`.
+    `command` receives the cluster state, the URL's object name and the request body if present, and the
+    `ChangeContext`. Route-specific query parameters become boolean keyword arguments. `until` and `steady` are passed
+    to `ApiCall.run_change`.
     """
 
     @functools.wraps(command)

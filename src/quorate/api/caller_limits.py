@@ -1,7 +1,7 @@
 """Limits the load that one API caller can put on the daemon, and cancels requests on disconnect.
 
-Requests, threads and CPU time are limited per caller. Requests that can be arbitrarily expensive run in a worker
-process instead, which has its own limits (decision 0301).
+Each caller has limits on requests, threads and CPU time. Very expensive requests run in a separate worker process with
+its own limits (decision 0301).
 """
 
 from __future__ import annotations

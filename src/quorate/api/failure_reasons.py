@@ -66,7 +66,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
 
 
 def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]:
-    """Return a warning that explains why the group affected by a change is not ready yet, or () if none applies."""
+    """Return the reasons why the group affected by a change is not ready yet, as a tuple of at most one warning."""
     view = context.view
     group = _group_of(view, done)
     if group not in view.groups or not is_desired_online(view.intent(group)):
@@ -95,7 +95,7 @@ def _group_of(view: ClusterView, done: ChangeResult) -> str:
 
 
 def _is_running(view: ClusterView, group: str) -> bool:
-    """Return True if a group with replicated data should be online and is online. Its standbys are ignored."""
+    """Return True if the group has a replicated resource, should be online, and is online. Standbys are ignored."""
     spec = replicated_resource(view, group)
     is_wanted = spec is not None and should_be_online(spec, view.intent(group))
     return is_wanted and is_in_desired_state(view, group)

@@ -55,7 +55,7 @@ class Forwarder:
     """Sends requests to nodes, authenticated by this machine's certificate."""
 
     def __init__(self, certificate: CertificateFiles | None, paths: Callable[[], Iterable[PathState]]) -> None:
-        """`certificate` authenticates this machine. `paths` returns the state of the network links to other nodes."""
+        """`certificate` authenticates this machine. `paths` is a callback that reports which network links are up."""
         self._certificate = certificate
         self._paths = paths
 

@@ -1,7 +1,7 @@
 """Renders API responses as the text that the CLI prints.
 
-The CLI's status commands request this text, so that they start quickly without importing libraries (`quorate.start`).
-Rendering runs in a thread. The text's length is limited, because that thread still slows the daemon's event loop.
+The daemon renders the text so that the CLI's status commands can start without importing slow libraries. The length of
+the text is limited, because rendering slows the daemon's event loop even from another thread.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ MAX_TERMINAL_WIDTH: Final = 1000
 
 
 def requested_text_width(accepted: str) -> int | None:
-    """Return the terminal width that the `Accept` header `accepted` requests. Raise Refused if it is invalid.
+    """Return the terminal width that an HTTP `Accept` header requests. Raises Refused if the width is invalid.
 
-    Return 0 for `text/plain` without a width (uncolored text), and None for any other media type (JSON).
+    Return 0 for `text/plain` without a width, which selects uncolored text. Return None if JSON is to be sent.
     """
     kind, _, parameter = accepted.partition(",")[0].replace(" ", "").casefold().partition(";")
     if kind != "text/plain":

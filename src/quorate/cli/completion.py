@@ -1,4 +1,4 @@
-"""Shell completion for the names of nodes, groups and other objects, which are fetched from the cluster."""
+"""Shell completion for the names of nodes, groups and other objects. The names come from the REST API."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ LIST_PATHS_BY_METAVAR: Final = {
 
 
 class ObjectNameType(click.types.StringParamType):
-    """A click parameter type with shell completion for object names, fetched from the API route `path`.
+    """A click parameter type that completes object names in the shell.
 
-    Without `path`, the route depends on the object class, such as `group`, in the command's `kind` argument.
+    The names come from the API route `path`. By default, the command's `kind` argument selects the route.
     """
 
     def __init__(self, path: str = "") -> None:

@@ -47,7 +47,7 @@ def run_job(session: Session, node: str, request: DatabaseJobRequest) -> Databas
 def archive_current_wal(session: Session, group: str, *, is_needed: bool) -> DatabaseJobStatus:
     """Make the PostgreSQL primary archive its current WAL, so that a restore gets all commits.
 
-    Raise Refused if backups are not configured. With `is_needed`, also raise it if a running primary cannot archive.
+    Raise Refused if backups are not configured, or if `is_needed` is True and a running primary fails to archive.
     """
     found = session.fetch(GroupView, "groups", group)
     try:
@@ -61,14 +61,14 @@ def archive_current_wal(session: Session, group: str, *, is_needed: bool) -> Dat
 
 
 def confirm_data_replacement(group: str, node: str, directory: str) -> None:
-    """Ask the user to confirm that one node's data will replace that of all replicas. Raise Refused if declined."""
+    """Ask the user to confirm replacing all replicas with one node's data. Raise Refused if declined."""
     echo(f"The data in {directory} on {node} will replace the data of group {group} on all nodes.", err=True)
     if prompt("To go on, type the name of the group", "--yes") != group:
         raise Refused([error("adoption_not_confirmed", group=group)])
 
 
 def require_startable_from_node(session: Session, group: str, node: str) -> None:
-    """Check with dry runs that the group could restart with `node`'s data as the primary. Raise Refused if not."""
+    """Raise Refused if a dry run shows that the database group could not restart with `node` as primary."""
     lasting = list[Problem]()
     for verb, body in (("adopt", AdoptionRequest(node=node)), ("start", None)):
         try:
@@ -80,7 +80,7 @@ def require_startable_from_node(session: Session, group: str, node: str) -> None
 
 
 def authoritative_data_commands(group: str, node: str, directory: str, done: int = 0) -> str:
-    """Return the three CLI commands that restart a group with the data in `directory`, without the first `done`."""
+    """Return the CLI commands that switch a database to the data in `directory`. Skip `done` commands."""
     steps = (
         ("group", "stop", group, "--wait"),
         ("replica", "adopt", group, "--node", node, "--directory", directory),

@@ -1,8 +1,8 @@
-"""A fork server that runs `quorate` commands on the machines of a local test cluster (`lab.commands`).
+"""A fork server that runs `quorate` commands on the simulated machines of a local test cluster.
 
-Importing `quorate` takes longer than most commands, so the server imports it once and forks for each command. The child
-joins the machine's cgroup and namespaces. A process cannot change its own PID namespace, so a grandchild runs the
-command. The child reports the exit status, and kills the command if the caller disconnects.
+Importing `quorate` is slow, so the server imports it once and forks a child for each command. The child joins the
+simulated machine's cgroup and namespaces. It then forks again to run the command, because a new PID namespace applies
+only to children.
 """
 
 from __future__ import annotations

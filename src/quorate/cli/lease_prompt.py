@@ -1,4 +1,4 @@
-"""Asks the user for the cluster's lease duration, which sets how long a network outage groups can survive."""
+"""Prompts the user for the lease duration. A longer lease lets groups survive longer network outages."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from quorate.schema.objects import ClusterStatus
 
 
 def prompt_for_lease(session: Session, changed: ChangeResponse) -> ChangeResponse:
-    """Prompt an interactive user for the lease duration if the response `changed` warns that none is set.
+    """Prompt an interactive user for a lease duration if the API response warns that none is set.
 
-    Return the response. The warning is removed if the user has set a duration.
+    Return the response `changed`, without that warning if the user has now set a duration.
     """
     others = tuple(one for one in changed.warnings if one.code != "lease_not_chosen")
     if others == changed.warnings or session.as_json or session.preview:

@@ -19,9 +19,9 @@ def load_command(import_path: str) -> click.Command:
 
 
 def prepare_command(command: click.Command) -> None:
-    r"""Enable name completion and preformatted help examples for a command and its subcommands.
+    r"""Enable shell completion of object names for a command and its subcommands, and fix up their help.
 
-    Click does not rewrap a paragraph that follows a backspace character. A raw docstring has `\b` instead.
+    A literal `\b` in a help text becomes the backspace character, which tells click not to rewrap a paragraph.
     """
     enable_name_completion(command)
     if command.help:

@@ -68,9 +68,9 @@ class LazyRootGroup(click.Group):
 
     @override
     def main(self, args: Sequence[str] | None = None, *more: Any, **extra: Any) -> Any:  # noqa: ANN401 - as click has it
-        """Run the command line, and report usage errors and other failures outside a `Session`.
+        """Run the command line. Report usage errors, and any other errors that the subcommand did not handle.
 
-        With --json, the problems are printed as JSON. After an interrupt, the exit status is 130.
+        With --json, errors are printed as JSON. After Ctrl+C, the exit status is 130.
         """
         words = list(sys.argv[1:] if args is None else args)
         own = words[: words.index("--")] if "--" in words else words
@@ -150,7 +150,7 @@ prepare_command(main)
 
 
 def replace_deprecated_names(root: click.Command, given: Sequence[str]) -> tuple[list[str], dict[str, str]]:
-    """Replace deprecated 1.x names in the arguments. Return the new arguments and a map of the replacements."""
+    """Replace command and option names of Quorate 1.x. Return the new arguments and an old-to-new map."""
     words, replaced = list(given), dict[str, str]()
     if matches := [old for old in COMMANDS if words[: len(old.split())] == old.split()]:
         old = max(matches, key=len)

@@ -17,7 +17,7 @@ PREFLIGHT_TIMEOUT_S: Final = 4.0
 
 
 def with_preflight_warnings(changed: ChangeResponse, found: tuple[Problem, ...]) -> ChangeResponse:
-    """Return the response with the preflight warnings `found` added, and with vaguer duplicates of them removed."""
+    """Return the response with the preflight warnings `found` added. They replace less specific warnings."""
     told = {("type_misses_something", one.where) for one in found}
     told |= {("type_misses_something", one.where.partition(".")[0]) for one in found}
     others = tuple(one for one in changed.warnings if (one.code, one.where) not in told)

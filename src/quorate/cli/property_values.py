@@ -1,6 +1,6 @@
 """Converts property values from the command line to the type of the property.
 
-A value that cannot be converted is sent as text, so that the cluster reports it together with all other errors.
+A value that cannot be converted is sent as text. The cluster then reports all invalid values in one response.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ def _value(definition: PropertyDefinition | None, text: str) -> PropertyValue:
 
 
 def _guess(text: str) -> PropertyValue:
-    """Guess the type of a value from its text, because this machine lacks the resource type."""
+    """Guess a value's data type from its text. Used if the property's definition is not available."""
     if text in {"true", "false"}:
         return text == "true"
     if _NUMBER.fullmatch(text):

@@ -1,4 +1,4 @@
-"""Runs commands on other machines over ssh, to validate the machines or to create a cluster from them."""
+"""Runs commands on other machines over ssh, for `quorate validate` and `quorate cluster create`."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def echo_progress_line(text: str) -> None:
 
 
 def storage_options(storage: tuple[str, ...]) -> tuple[str, ...]:
-    """Return a `--storage PATH` option of `quorate validate` for each shared directory or disk."""
+    """Build the arguments `--storage PATH` of `quorate validate`, once for each path in `storage`."""
     return tuple(word for path in storage for word in ("--storage", path))
 
 

@@ -36,10 +36,10 @@ def common_property_options(function: Callable[..., None]) -> Callable[..., None
 
 
 def property_lookup_for_type(session: Session, type_name: str) -> Callable[[str], PropertyDefinition | None]:
-    """Return a function that looks up the property definitions of a resource type by name.
+    """Return a function that looks up a resource type's property definitions by name.
 
-    The definitions come from the cluster, or else from this machine's copy of the type, which is slow to import. If
-    neither has the type, the returned function always returns None.
+    Ask the cluster for the definitions first, because importing the type locally is slow. If the type is unknown, the
+    returned function always returns None.
     """
     try:
         shown = session.fetch(TypeView, "resource-types", type_name)

@@ -1,4 +1,4 @@
-"""Upgrades a cluster one node at a time. Before each node, it waits until the cluster can spare that node."""
+"""Upgrades a cluster one node at a time, waiting each time until the next node can be stopped safely."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class RollingUpgrade(LocalValue):
     say: Callable[[str], None]
 
     def order(self) -> list[NodeView]:
-        """Return the nodes in upgrade order. The coordinator (cluster leader) is last, so its role moves only once."""
+        """Return the nodes in upgrade order. The coordinator goes last, so that leadership changes only once."""
         status = self.session.fetch(ClusterStatus, "cluster")
         return sorted(status.nodes, key=lambda node: (node.name == status.coordinator, node.number))
 

@@ -1,6 +1,6 @@
 """Reads secrets from files, standard input or the terminal.
 
-Secrets must not be arguments of a command, because every user can see the arguments, and shells store them.
+Secrets must not be command-line arguments, because those appear in the process list and the shell history.
 """
 
 from __future__ import annotations

@@ -98,9 +98,9 @@ class Session:
         ).response
 
     def mark_read_only(self, condition: str, *names: str) -> None:
-        """Declare that a command which can change the cluster only reads in this invocation.
+        """Mark this invocation as read-only, for a command that can also change the cluster.
 
-        Raise Refused if the user gave an option that only applies to changes, such as --wait, or an option in `names`.
+        Raise Refused if the user gave an option for changes, such as --wait, or an option in `names`.
         """
         refuse_options(condition, "preview", "reason", "wait", "timeout_s", *names)
         self.warns_if_outdated = True
@@ -121,7 +121,7 @@ class Session:
     def finish(self, changed: ChangeResponse, done: str, begun: str = "", *, failed: str = "failed") -> NoReturn:
         """Print the outcome of a change, and exit with the matching status.
 
-        `done`, `begun` and `failed` are the messages for a completed, an accepted and a failed change.
+        The message is `done` if the change is complete, `begun` if it was only accepted, and `failed` if it failed.
         """
         if self.as_json:
             self.print_json(changed)
@@ -270,7 +270,7 @@ def ignore_locked_option(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def refuse_options(condition: str, *names: str) -> None:
-    """Raise Refused if the user gave an option in `names`. `condition`, such as "with --after", is for the error."""
+    """Raise Refused if the user gave any option in `names`. `condition` is text for the error message."""
     context = click.get_current_context()
     given = [
         option.opts[0] if isinstance(option, click.Option) else option.human_readable_name.strip("[].")
@@ -282,7 +282,7 @@ def refuse_options(condition: str, *names: str) -> None:
 
 
 def selected_exclusive_flag(**flags: bool) -> str:
-    """Return the name of the flag that is set, or "". Raise Refused if several of these exclusive flags are set."""
+    """Return the name of the one flag that is set, or "" if none is. Raise Refused if several are set."""
     first, *others = [name for name, is_set in flags.items() if is_set] or [""]
     for option in click.get_current_context().command.params:
         if option.name == first:
@@ -291,7 +291,7 @@ def selected_exclusive_flag(**flags: bool) -> str:
 
 
 def require_argument(value: T | None, argument: str) -> T:
-    """Return `value`, or raise Refused if it is None. For arguments that are required only with some options."""
+    """Return the `value` of a conditionally required argument. Raise Refused if it is None."""
     if value is None:
         raise Refused([error("argument_missing", command=click.get_current_context().command_path, argument=argument)])
     return value

@@ -1,6 +1,6 @@
 """Collects the states, settings, system information and logs of all nodes into a support bundle.
 
-Each node masks secrets before it responds. The timeline merges the logs of all nodes, corrected for clock skew.
+Each node masks its secrets before sending data. The bundle also has one merged log, corrected for clock skew.
 """
 
 from __future__ import annotations

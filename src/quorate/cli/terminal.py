@@ -1,7 +1,6 @@
 """Prints the output of the CLI, with control characters and unencodable characters replaced.
 
-Object names and program output are untrusted, so all text is sanitized (`model.text.formatting`). The only other module
-that prints is `quorate.start`, whose text the daemon has already sanitized.
+Object names and program output are untrusted, so they must not be able to send escape sequences to the terminal.
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ def echo(text: str, *, err: bool = False) -> None:
 
 
 def echo_file_content(text: str) -> None:
-    """Write a file's content to standard output. Control characters are replaced only if that is a terminal."""
+    """Write a file's content to standard output. On a terminal, replace control characters."""
     if sys.stdout.isatty():
         echo(text.rstrip("\n"))
     else:

@@ -1,7 +1,7 @@
 """Waits until a node has stopped or restarted. A stopped node cannot respond, so its stop must be inferred.
 
-A local node has stopped when its supervisor process (the sentinel) has exited, because that process exits last. A
-remote node has stopped when its machine refuses connections. A timeout proves nothing: it can be a network fault.
+A local node has stopped when its supervisor process has exited. A remote node has stopped when its machine refuses
+connections. A request timeout proves nothing, because a network fault can also cause it.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def has_node_stopped(session: Session, *, here: bool) -> bool:
 
 
 def has_node_restarted(session: Session, name: str, previous: str) -> bool:
-    """Return True if the node is up with an incarnation (an id that changes at each join) other than `previous`."""
+    """Return True if the node is up again, with an incarnation id that differs from `previous`."""
     try:
         node = session.fetch(NodeView, "nodes", name)
     except CallFailed:  # the responding node may be the one that restarts
@@ -50,7 +50,7 @@ def has_node_restarted(session: Session, name: str, previous: str) -> bool:
 
 
 def error_proves_stopped(problem: CallFailed, *, here: bool) -> bool:
-    """Return True if a failed request proves that the node has stopped. `here`: the node is on this machine."""
+    """Return True if a failed request proves that the node has stopped. `here` is True for a local node."""
     if here:
         return not is_locked(FilePaths.from_environment().sentinel_lock)
     cause: BaseException | None = problem

@@ -35,7 +35,7 @@ LONG_POLL_TIMEOUT_S: Final = 15.0
 def is_idempotent(path: Sequence[str]) -> bool:
     """Return True if a modifying request to this API path can be retried safely with the same idempotency key.
 
-    Only stopping or restarting a node cannot be retried, because that node handles the request itself and then exits.
+    This holds for all requests except those that stop or restart a node.
     """
     return path[0] != "nodes" or path[-1] not in {"stop", "restart"}
 
@@ -54,7 +54,7 @@ class ChangeRequest(LocalValue):
 
 
 class AsyncPendingChange:
-    """A change that the cluster has accepted, and that may take effect later."""
+    """A change that the cluster has accepted, but that may not have taken effect yet."""
 
     def __init__(self, connection: Connection, request: ChangeRequest, response: ChangeResponse) -> None:
         self._connection = connection
@@ -64,7 +64,7 @@ class AsyncPendingChange:
 
     @property
     def preview(self) -> Preview:
-        """What the change would do, step by step. Raise ValueError if the change is not a preview."""
+        """The steps that the change would take. Raise ValueError if the change was not a dry run."""
         if self.response.preview is None:
             raise ValueError("the change was made, and is not a preview")
         return self.response.preview
@@ -72,8 +72,8 @@ class AsyncPendingChange:
     async def wait(self, timeout_s: float = DEFAULT_WAIT_TIMEOUT_S) -> ChangeResponse:
         """Wait until the change has taken effect, for example until a group is online on its new node.
 
-        Raise ChangeFailed if the change cannot take effect, and NotFinished after `timeout_s` seconds. Raise
-        NoConnection if no node responds for this time.
+        Raise ChangeFailed if the change cannot take effect. After `timeout_s` seconds, raise NotFinished, or
+        NoConnection if no node has responded.
         """
         end_s, request = time.monotonic() + timeout_s, self._request
         while self.response.outcome in {"accepted", "pending"}:
@@ -100,9 +100,9 @@ class AsyncPendingChange:
 
 
 class AsyncCluster:
-    """An asyncio client for a cluster, which it reaches through any of its nodes.
+    """An asyncio client for a cluster. It can connect through any node.
 
-    Every method can raise Refused or CallFailed, whose subclasses say what is known about the request.
+    Every method can raise Refused or CallFailed. The subclass of CallFailed tells whether anything was changed.
     """
 
     def __init__(self, connection: Connection) -> None:
@@ -141,7 +141,7 @@ class AsyncCluster:
         return (await self.fetch(ResourceList, "resources", query=query)).resources
 
     async def history(self, *, about: str = "", after: str = "", limit: int | None = None) -> tuple[PastChange, ...]:
-        """Return past changes, newest first: 50, or `limit`.
+        """Return past changes, newest first. `limit` is the maximum number, and defaults to 50.
 
         `about` selects the changes of the object with this name or id. With `after`, return the changes that are older
         than the change with this id.
@@ -161,7 +161,7 @@ class AsyncCluster:
         return (await self.fetch(IncidentList, "incidents", query=query)).incidents
 
     async def explain_group(self, name: str) -> GroupExplanation:
-        """Return why a group is on its node, why it does not run, and what would help."""
+        """Explain a group's placement: why it is on its node or is not running, and which commands would help."""
         return await self.fetch(GroupExplanation, "groups", name, "explanation")
 
     def watch(
@@ -213,7 +213,7 @@ class AsyncCluster:
     async def register_type(
         self, name: str, code: str, *, reason: str = "", preview: bool = False
     ) -> AsyncPendingChange:
-        """Register a resource type on all nodes, or replace its code. Call `wait()` on the result before using it."""
+        """Register a resource type on all nodes, or replace its code. Call `wait()` before using the type."""
         return await self.change("PUT", "resource-types", name, body={"code": code}, reason=reason, preview=preview)
 
     async def unregister_type(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncPendingChange:

@@ -1,7 +1,7 @@
 """The blocking client, for programs without asyncio.
 
-Each method runs the coroutine of the same name in `client.async_cluster`, where it is documented. No event loop is
-needed, because the coroutines use a `BlockingTransport` and never suspend.
+Each method wraps the coroutine of the same name in `client.async_cluster`, which has the documentation. No event loop
+is needed, because the coroutines use blocking I/O here and never suspend.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ def _blocking_change(
 
 
 class PendingChange:
-    """A change that the cluster has accepted, and that may take effect later."""
+    """A change that the cluster has accepted, but that may not have taken effect yet."""
 
     def __init__(self, change: AsyncPendingChange) -> None:
         self._change = change
@@ -69,7 +69,7 @@ class PendingChange:
 
     @property
     def preview(self) -> Preview:
-        """What the change would do, step by step. Raise ValueError if the change is not a preview."""
+        """The steps that the change would take. Raise ValueError if the change was not a dry run."""
         return self._change.preview
 
     def wait(self, timeout_s: float = DEFAULT_WAIT_TIMEOUT_S) -> ChangeResponse:
@@ -83,10 +83,10 @@ class PendingChange:
 class Cluster:
     """A blocking client for a cluster. Use it as a context manager, or call `close` at the end.
 
-    It reaches the cluster through any of its nodes. In a program with asyncio, `async with` gives the same functions as
-    coroutines, see `AsyncCluster`.
+    The client can connect through any node. With `async with`, you get an `AsyncCluster` instead, whose methods are
+    coroutines.
 
-    Every method can raise Refused or CallFailed, whose subclasses say what is known about the request.
+    Every method can raise Refused or CallFailed. The subclass of CallFailed tells whether anything was changed.
     """
 
     def __init__(

@@ -84,7 +84,7 @@ class _RetryState(MutableState):
     """The nodes that are not tried again before the next pause."""
 
     def add(self, failure: CallFailed) -> None:
-        """Record a failed attempt. An earlier OutcomeUnknown is kept, because that attempt may have succeeded."""
+        """Record a failed attempt. Never overwrite an OutcomeUnknown error: that request may have succeeded."""
         if self.failure is None:
             self.end_s = time.monotonic() + self.retry_for_s
         if not isinstance(self.failure, OutcomeUnknown):
@@ -323,7 +323,7 @@ class Connection:
                 await node.link.close()
 
     async def _release(self, node: _NodeConnection) -> None:
-        """Send no further requests to this node. Its connection is closed when those in flight have finished."""
+        """Stop using this node. Its connection is closed once the requests in flight have finished."""
         if self._node is node:
             self._node = None
         if not node.is_released and not node.requests:

@@ -1,7 +1,7 @@
 """Find the API endpoints of a cluster.
 
-The client uses the first of these that exists: the endpoint that the caller gave, the QUORATE_ENDPOINT environment
-variable, the socket of the local daemon, a saved context (addresses and credentials, as in kubeconfig).
+In order of precedence, the sources are the caller's argument, the QUORATE_ENDPOINT environment variable, the local
+daemon's socket, and a saved context. A context holds addresses and credentials, as in kubeconfig.
 """
 
 from __future__ import annotations
@@ -103,9 +103,9 @@ def context_endpoints(context: ClientContext, directory: Path) -> list[Endpoint]
 
 
 def _is_address(text: str, contexts: Mapping[str, ClientContext]) -> bool:
-    """Return True if `text` is an address, not a cluster name. A bare host name must occur in a saved context.
+    """Return True if `text` is an address, not a cluster name.
 
-    Otherwise a mistyped cluster name could be taken for a host of another cluster.
+    A bare host name counts as an address only if a saved context lists it, since it could be a mistyped cluster name.
     """
     known = {urlsplit(url).hostname for context in contexts.values() for url in context.endpoints}
     return _is_socket(text) or "." in text or ":" in text or text.casefold() in known

@@ -50,4 +50,4 @@ class ChangeFailed(CallFailed):
 
 
 class NotFinished(CallFailed):
-    """Raised if a change was made, but did not take effect before the timeout. The cluster continues with it."""
+    """Raised if a change was made, but did not take effect before the timeout. It is still in progress."""

@@ -32,7 +32,7 @@ RETRY_DELAY_S: Final = 1.0
 
 
 class _UnknownCa(OSError):
-    """Raised if a node's CA does not match the join token: the cluster is another one, or has rotated its CA."""
+    """Raised if a node's CA does not match the join token: wrong cluster, or the CA has been rotated."""
 
 
 def enroll(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
@@ -56,8 +56,8 @@ class _OutsideValidityPeriod(OSError):
 def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -> V:
     """Send the request to the first responding node among those listed in the join token.
 
-    First fetch the CA of every listed node, and fail if any does not match the token. The nodes that still match may
-    have been evicted, and must not learn the token's secret.
+    Fail first if any listed node has a CA that does not match the token. The CA may have been rotated after an
+    eviction, and an evicted node with the old CA must not learn the token's secret.
     """
     with ThreadPoolExecutor(len(token.endpoints) or 1) as threads:
         found = list(threads.map(partial(_find_ca, token.fingerprint), token.endpoints))

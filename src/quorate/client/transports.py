@@ -1,7 +1,7 @@
 """HTTP connections to one node.
 
-`BlockingTransport` is for programs without asyncio. Its methods are coroutines that never suspend, so that
-`client.connection` can use it in place of `client.async_transport.AsyncTransport`.
+`BlockingTransport` is a drop-in replacement for `AsyncTransport` in programs without asyncio. Its methods are
+coroutines, but they block instead of suspending.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Convert and format times in the cluster's time zone, for placement decisions and messages.
+"""Convert and format times in the cluster's time zone, and build the time inputs of placement decisions.
 
-Placement decisions also depend on node uptimes, which only the coordinator (the leader node) tracks. Explanations and
-forecasts assume an uptime of zero, so they can show a failback delay that has already passed.
+These inputs include node uptimes, which only the coordinator (the leader node) tracks. Explanations and forecasts
+assume an uptime of zero, so they can show a failback delay that has already passed.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def decision_time_at(
     up_since_s: Mapping[int, float],
     joining_since_s: Mapping[int, float] = EMPTY_NODE_TIMESTAMPS,
 ) -> DecisionTime:
-    """Return the time data for placement decisions (local hour, node uptimes) at the Unix time `wall_s`."""
+    """Return the time inputs of a placement decision: the Unix time `wall_s`, local hour and node uptimes."""
     zone = load_time_zone(view.cluster_spec.time_zone)
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     left = timedelta(hours=1) - timedelta(minutes=local.minute, seconds=local.second, microseconds=local.microsecond)
@@ -61,7 +61,7 @@ def format_local_time(view: ClusterView, wall_s: float, at_s: float) -> str:
 
 
 def month_and_end_time(zone: tzinfo | None, wall_s: float) -> tuple[str, float]:
-    """Return the month at a Unix time, such as 2026-12, and the Unix time at which it ends."""
+    """Return the month that contains `wall_s`, such as "2026-12", and the Unix time of the month's end."""
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     return f"{local.year}-{local.month:02}", _month_begins_s(zone, local.year, local.month + 1)
 

@@ -92,7 +92,7 @@ def _undrainable_group_problems(view: ClusterView, drill: Drill, decision_time: 
 
 
 def _not_ready_reason(view: ClusterView, node: int, wall_s: float, drilled: int = 0) -> str | None:
-    """Return why `node` is not ready for a drill, or None. Suspicions raised by the node `drilled` are ignored."""
+    """Return why `node` is not ready for a drill, or None. `drilled` is the node under test."""
     obstacle = node_obstacle(view, node, wall_s)
     if obstacle is not None:
         return format_reason(view, obstacle)
@@ -120,7 +120,7 @@ def _node_failure_violations(view: ClusterView, drill: Drill, name: str, wall_s:
 
 
 def interrupted_groups(view: ClusterView, wall_s: float) -> list[str]:
-    """Return the names of the groups that should be online, but are interrupted."""
+    """Return the names of the groups that should be online, but are down now."""
     causes = (
         (known.record.name, interruption_cause(view, group, wall_s)) for group, known in view.stored_groups.items()
     )
@@ -137,7 +137,7 @@ class DrillOutcome(LocalValue):
 def drill_outcome(
     view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption], wall_s: float
 ) -> DrillOutcome | None:
-    """Return the outcome of a drill, or None while it runs. `ended` are the group interruptions that are over."""
+    """Return the outcome of a drill, or None while it runs. `ended` are the group outages that are over."""
     if drill.stop:
         return DrillOutcome("interrupted", "somebody stopped it")
     for node in sorted(view.nodes.keys() - {drill.node}):

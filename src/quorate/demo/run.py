@@ -151,7 +151,7 @@ class WebServerDemo(Demo):
         raise NotImplementedError
 
     def power_on_and_wait(self, name: str) -> float:
-        """Power on a node, and wait until it serves the group. Return the time at which the wait started."""
+        """Power on a node, and wait until it runs the group. Return the time just after the power-on."""
         self.scenario.lab.power_on(name, program=python_module_argv("quorate"))
         before = boot_time_s()
         self.scenario.wait_until(

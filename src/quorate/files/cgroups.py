@@ -93,10 +93,9 @@ def kill_processes_in(directory: Path) -> bool:
 
 
 def destroy_cgroup(directory: Path) -> bool:
-    """Kill a cgroup's processes, and try to remove it. Repeat until it returns True. May raise OSError.
+    """Kill a cgroup's processes, and try to remove the cgroup. Return True once it is gone.
 
-    Only an empty cgroup can be removed, and nothing can join it afterwards. So True proves that all processes have
-    exited.
+    Call this repeatedly until it returns True, which proves that all processes have exited. May raise OSError.
     """
     if not kill_processes_in(directory):
         return True

@@ -1,6 +1,6 @@
-"""Read the state of a DRBD 8.4 device, and name the flag files for its handler script (decision 0267).
+"""Read the state of a DRBD 8.4 device, and locate the marker files that Quorate's DRBD handler reads.
 
-Use only the standard library here, because the lease supervisor (sentinel) imports this module.
+Use only the standard library here, because the lease supervisor (sentinel) imports this module. See decision 0267.
 """
 
 from __future__ import annotations
@@ -122,7 +122,7 @@ def is_stopped_device(number: int) -> bool:
 
 
 def marker_directory(minor: int) -> Path:
-    """Return the directory of the flag files that a DRBD device's handler script reads, named `minor-N`."""
+    """Return the directory with a DRBD device's marker files, which Quorate's DRBD handler script reads."""
     return MARKER_ROOT / f"minor-{minor}"
 
 

@@ -80,7 +80,7 @@ class ExecutedFileFinder:
             yield from inner.follow_interpreter(arguments[1:], program.name)
 
     def follow_wrapper(self, arguments: Sequence[str], name: str = "") -> Iterator[Path]:
-        """Yield the files that a wrapper such as `env` executes. Without `name`, `arguments` is a shell command."""
+        """Yield the files that the wrapper `name`, such as `env`, executes. An empty `name` means a shell."""
         search, awaits_lock_file = self, name == "flock"
         for at, (before, word) in enumerate(itertools.pairwise(("", *arguments))):
             if (name, before) in {("env", "-S"), ("flock", "-c")}:
@@ -101,7 +101,7 @@ class ExecutedFileFinder:
     def follow_name(self, name: str, arguments: Sequence[str]) -> Iterator[Path]:
         """Look up a program in PATH, and yield the files that it executes.
 
-        Also yield its path in each earlier PATH directory outside /usr, because a file created there would run instead.
+        Also yield the paths outside /usr at which a new file would shadow the program in PATH.
         """
         for directory in ("",) if "/" in name else self.search_path.split(":"):
             if _EXPANDED.search(directory + name):

@@ -121,8 +121,8 @@ def _view_of(process: Path) -> tuple[int, str, str] | None:
 def mounts_are_shared(mountinfo: Path = MOUNTINFO_PATH) -> bool:
     """Return True if the root mount has shared propagation, so that unmounts reach child mount namespaces.
 
-    Otherwise child processes must not get their own mount namespace. Such a namespace would keep a file system mounted
-    after the file system has moved to another node.
+    If False, child processes must not get their own mount namespace. Such a namespace would keep a file system mounted
+    after a failover to another node.
     """
     return next((mount.shared for mount in all_mounts(mountinfo) if mount.point == Path("/")), False)
 

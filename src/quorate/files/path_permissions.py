@@ -1,7 +1,7 @@
 """Check whether a non-root user can change a file, or redirect its path.
 
-Root may pass a path to another program only if no other user can change any directory in the path. This check has no
-race, because only root can invalidate its result. A missing path is safe if only root can create it.
+Root may pass a path to another program only if no other user can change any directory in the path. The check is free of
+races, because only root can make a safe path unsafe. A missing path is safe if only root can create it.
 
 Each function returns a description of the problem, or "". If this process is not root, the permission checks always
 pass. Use only the standard library here, because the launcher of resource processes imports this module.
@@ -46,8 +46,8 @@ def writable_file_problem(path: str) -> str:
 def writable_code_problem(arguments: Sequence[str], working_directory: str = "/", search_path: str = "") -> str:
     """Describe who besides root can modify the code that a command runs, or return "" if nobody can.
 
-    The first argument is the program's path. `files.executed_files` defines what is treated as code. `search_path` is
-    the command's PATH, if it differs from the system's.
+    `arguments[0]` is the program's path. Interpreters, scripts and wrapped programs count as code, too. `search_path`
+    overrides the default PATH.
     """
     code = ExecutedFileFinder(Path(working_directory), search_path or _USUAL_PATH).follow_command(arguments)
     return next(filter(None, (writable_file_problem(str(path)) for path in code)), "")

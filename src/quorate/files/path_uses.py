@@ -1,6 +1,6 @@
 """Check that root can safely use the paths in a resource's properties (decision 0222).
 
-The check depends on what the property declares that its path is used for (`PathUse`). All functions read this node's
+Each property declares how its path is used (`PathUse`), and that determines the check. All functions read this node's
 file system, and so can block on a hanging disk.
 """
 
@@ -53,7 +53,7 @@ async def unsafe_path_error(
     uses: frozenset[PathUse],
     disk: DiskExecutor,
 ) -> str:
-    """Return an error message if a resource property with one of these `uses` has a path unsafe for root, else ""."""
+    """Return an error message if a property's path is unsafe for root, else "". Check only the given `uses`."""
     chosen = [one for one in definitions if one.path_use in uses and values.get(one.name)]
     if not chosen:
         return ""

@@ -156,7 +156,7 @@ def read_tail(path: str, limit_bytes: int) -> bytes:
 
 
 def other_writers(directory: int, name: str = ".") -> str:
-    """Name who besides root can write to an open directory or an entry in it, or "" if nobody. May raise OSError."""
+    """Describe who besides root can write to `name` in `directory`, or return "". May raise OSError."""
     status = os.stat(name, dir_fd=directory, follow_symlinks=False)
     if not _is_trusted(status.st_uid):
         return f"user {_name(status.st_uid)}"

@@ -70,7 +70,10 @@ def read_process(pid: int) -> Process | None:
 
 
 def processes_of(users: Collection[int]) -> Iterator[tuple[int, int, int]]:
-    """Yield PID, UID and /proc inode (which detects PID reuse) of each process with one of these effective UIDs."""
+    """Yield (PID, UID, /proc inode) for each process whose effective UID is in `users`.
+
+    The inode lets the caller detect PID reuse.
+    """
     for name in filter(str.isdigit, os.listdir("/proc") if users else ()):  # noqa: PTH208 - Path is slow
         try:
             status = os.stat(f"/proc/{name}")  # noqa: PTH116
@@ -81,9 +84,9 @@ def processes_of(users: Collection[int]) -> Iterator[tuple[int, int, int]]:
 
 
 def is_managed(process: Process, sentinel: int) -> bool | None:
-    """Return True if Quorate started the process: it descends from PID `sentinel` or is in a resource cgroup.
+    """Return True if the process is in a resource's cgroup, or descends from the PID `sentinel`.
 
-    Return None if the answer is unknown, because the process or one of its ancestors has just exited.
+    Either means that Quorate started it. Return None if the process or one of its ancestors has just exited.
     """
     try:
         own, group = (PurePosixPath(cgroup_of(pid)) for pid in (sentinel, process.pid))

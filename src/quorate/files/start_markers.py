@@ -10,7 +10,7 @@ START_MARKER_SUFFIX: Final = ".json"
 
 
 def volatile_marker_path(marks: Path, resource_id: str) -> Path:
-    """Return the path of the non-persistent marker of a resource's start, which works even if the disk is full."""
+    """Return the path of a resource's non-persistent start marker, which is writable even on a full disk."""
     return marks / f"{resource_id}.started"
 
 

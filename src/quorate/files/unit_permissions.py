@@ -51,10 +51,10 @@ _KILL_UNTIL_REMOVED: Final = read_script(__file__, "kill-until-removed")
 
 
 def install_drop_ins(members: Mapping[str, Iterable[str]]) -> bool:
-    """Install systemd drop-ins that let only the cluster start these units, and remove those of all other units.
+    """Install systemd drop-ins that let only the cluster start these units, and remove obsolete drop-ins.
 
-    `members` maps each unit to the related units, such as its sockets, that start and stop with it. Return True if a
-    drop-in changed, which takes effect after the next daemon-reload. May raise OSError.
+    `members` maps each unit to its related units, such as its sockets. Return True if any drop-in changed, so that a
+    daemon-reload is needed. May raise OSError.
     """
     wanted: dict[Path, str] = {}
     for unit, names in members.items():

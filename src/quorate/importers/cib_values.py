@@ -31,10 +31,10 @@ NvPairs = dict[str, NvPair]
 
 
 def read_nvpairs(report: ImportReport, tag: str, *holders: CibElement) -> NvPairs:
-    """Return the nvpairs in the `tag` sets of `holders`, by name. `tag` is, for example, `meta_attributes`.
+    """Return the nvpairs by name, from the `tag` children of the CIB elements `holders`.
 
-    Sets with a rule are skipped, with a warning in `report`. If a name occurs twice, the earlier holder wins; within
-    one holder, the set with the higher score wins.
+    `tag` is, for example, `meta_attributes`. Sets with a rule are skipped, with a warning in `report`. For a duplicate
+    name, the first element in `holders` wins, and within that element the set with the highest score.
     """
     found: NvPairs = {}
     for holder in holders:

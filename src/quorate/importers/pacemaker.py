@@ -154,7 +154,7 @@ class _ResourceReader:
     ) -> None:
         """Add a group. Each resource depends on the previous one, unless the group is unordered.
 
-        `outer` is the clone around `element`, or `element` itself.
+        `outer` is the enclosing clone element if there is one, and otherwise the same as `element`.
         """
         outer.accept()
         element.accept()

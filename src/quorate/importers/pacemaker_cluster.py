@@ -41,7 +41,7 @@ TYPES_WITHOUT_FENCING: Final = ("ip_address", "postgresql", "redis", "ocf-replic
 
 
 def read_options(report: ImportReport, cib: CibElement) -> NvPairs:
-    """Return the CIB's cluster options. Mark those that Quorate does not need in the import report."""
+    """Return the CIB's cluster options, and record in the import report how each is handled."""
     options = read_nvpairs(report, "cluster_property_set", cib.first("crm_config"))
     for pair in options.values():
         value = pair.value.lower()

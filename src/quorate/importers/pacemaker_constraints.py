@@ -49,7 +49,7 @@ class OrderStep(NamedTuple):
 def check_references_imported(
     drafts: DraftConfiguration, members: ConvertedResources, constraint: CibElement, ids: list[str]
 ) -> bool:
-    """Return True if all resources that a constraint names were imported. Otherwise report it as skipped."""
+    """Return True if all resources in a constraint were imported. If not, report the constraint as skipped."""
     missing = ", ".join(quote_name(own) for own in ids if own not in members)
     if missing:
         drafts.report.mark_skipped(
@@ -107,7 +107,10 @@ def add_colocations(drafts: DraftConfiguration, members: ConvertedResources, sec
 def _read_colocation(
     drafts: DraftConfiguration, members: ConvertedResources, constraint: CibElement
 ) -> tuple[int, list[str]] | None:
-    """Return a colocation's score and resources; None if it is unsupported, or names a clone (imported here)."""
+    """Return a colocation's score and resources, or None if the caller has nothing left to import.
+
+    Unsupported colocations are reported, and colocations with a clone are imported directly.
+    """
     sets = constraint.all("resource_set")
     roles = [(own, one.take("role")) for one in sets for own in _ids(one)] or [
         (constraint.take("with-rsc"), constraint.take("with-rsc-role")),

@@ -1,8 +1,7 @@
 """Converts Pacemaker's STONITH resources and fencing topology into Quorate fence devices.
 
-The import never guesses. A wrong plug would power off a healthy machine, so a device gets only the nodes and plugs that
-the CIB states. An incomplete fencing level could leave a fenced node with power, so a level is imported with all its
-devices or not at all.
+A wrong plug would power off a healthy machine, so the import uses only the plugs that the CIB states. An incomplete
+fencing level could leave a node powered on, so a level is imported with all its devices or not at all.
 """
 
 from __future__ import annotations

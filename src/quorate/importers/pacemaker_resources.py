@@ -51,7 +51,7 @@ PRIMARY_ROLES: Final = ("Promoted", "Master")
 
 
 def import_meta_attributes(builder: ResourceBuilder, meta: NvPairs, group: DraftGroup, nodes: int) -> None:
-    """Import a primitive's meta attributes. Those that Quorate keeps per group are added to `group`.
+    """Import a primitive's meta attributes. Those that are group settings in Quorate are added to `group`.
 
     An inherited attribute appears in the import report once per resource, because its effect can differ for each.
     """
@@ -107,7 +107,7 @@ def _add_clone_meta(builder: ResourceBuilder, pair: NvPair, group: DraftGroup, n
 
 
 def read_utilization(report: ImportReport, found: NvPairs, *, used: bool) -> dict[str, int]:
-    """Parse a node's or resource's utilization attributes. Return {} if Pacemaker ignored them (not `used`)."""
+    """Parse utilization attributes. Return {} if `used` is False, meaning that Pacemaker ignored them."""
     amounts = {}
     for pair in found.values():
         amount = parse_unsigned(pair.value)

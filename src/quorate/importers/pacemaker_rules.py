@@ -90,7 +90,7 @@ class NodeAttributes(MutableState):
         return sorted(name for name in referenced if any(name in pairs for pairs in self.stored.values()))
 
     def equivalent_label(self, rule: CibElement, banned: list[str]) -> str:
-        """If a rule bans all nodes that lack one attribute value, return a node label for that value; else ""."""
+        """Return a node label that replaces a rule requiring one attribute value, or "" for any other rule."""
         allowed = [node for node in self.stored if node not in banned]
         for one in rule.all("expression") if parse_score(rule.take("score")) == -SCORE_INFINITY else ():
             name, value = one.take("attribute"), one.take("value").casefold()

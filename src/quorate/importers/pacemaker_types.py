@@ -114,7 +114,7 @@ class ResourceBuilder:
         return self.draft.type.startswith(("ocf:", REPLICATED_OCF_TYPE_PREFIX))
 
     def set_property(self, part: SourceItem, name: str, value: PropertyValue) -> bool:
-        """Set a property of the resource type and return True. If invalid, report `part` and return False."""
+        """Set a type-specific property. If `value` is invalid, add `part` to the import report and return False."""
         if self.manifest is None:
             definition = PropertyDefinition(
                 name=name, kind=PropertyKind.STRING, words="", secret=is_secret_name(name), may_be_secret=True
@@ -141,7 +141,7 @@ class ResourceBuilder:
         return True
 
     def set_common(self, part: SourceItem, name: str, value: PropertyValue) -> bool:
-        """Set a property that all resources have and return True. If invalid, report `part` and return False."""
+        """Set a generic property. If `value` is invalid, add `part` to the import report and return False."""
         if not self._validate(part, COMMON_PROPERTIES[name], value):
             return False
         self.draft.settings[name] = value
@@ -149,7 +149,7 @@ class ResourceBuilder:
         return True
 
     def require_secret(self, part: SourceItem, name: str) -> None:
-        """Declare a secret property without its value, and ask in the import report that it be supplied."""
+        """Declare a secret property without a value. The import report asks the user to supply the value."""
         self.draft.secrets.append(name)
         self.report.mark_changed(part, warning("import_secret", secret=name, name=self.name))
 

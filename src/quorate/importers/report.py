@@ -16,7 +16,7 @@ from quorate.wire.configuration_file import serialize_configuration
 
 
 class ImportReportEntry(Value, frozen=True, kw_only=True):
-    """An import report entry: a source item and what it became. An empty `result` means it is not needed."""
+    """One line of the import report: a source item and its `result`, which is empty for an unneeded item."""
 
     line: int
     source: str
@@ -43,7 +43,7 @@ ImportState = Literal["unread", "overridden", "read", "closed"]
 
 
 class BaseSourceItem:
-    """The base class of CIB elements and keepalived statements, which tracks if they were imported."""
+    """Base class of CIB elements and keepalived statements. It tracks whether the item was imported."""
 
     def __init__(self, line: int) -> None:
         self.line = line
@@ -56,7 +56,7 @@ class BaseSourceItem:
 
 
 class SourceItem(Protocol):
-    """An item of the configuration that is imported: a CIB element or a keepalived statement."""
+    """An item of the source configuration: a CIB element or a keepalived statement."""
 
     line: int
     state: ImportState

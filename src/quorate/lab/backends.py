@@ -51,9 +51,9 @@ class Backend(Protocol):
     """Runs the machines and networks of a lab. Every method blocks until its effect is complete."""
 
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
-        """Create a machine and connect its networks. Only the init process runs on it.
+        """Create a machine, start its init process, and connect its networks.
 
-        A machine with systemd also starts its services. With `bare`, the Quorate service is not started.
+        If the init process is systemd, it starts the machine's services, including Quorate unless `bare` is True.
         """
 
     def power_off(self, machine: Machine) -> None:
@@ -118,7 +118,7 @@ class Backend(Protocol):
 
 
 class SharedKernelBackend(abc.ABC):
-    """The base of backends whose machines' processes run on the host's kernel."""
+    """Base class of the backends that run a machine's processes directly on the host's kernel."""
 
     @abc.abstractmethod
     def processes(self, machine: Machine) -> list[int]:
@@ -163,10 +163,9 @@ def error_text(done: subprocess.CompletedProcess[str]) -> str:
 
 
 def start(backend: Backend, machine: Machine, argv: Sequence[str], log: Path) -> None:
-    """Start a background command on the machine, without a terminal. Its output goes to `log`.
+    """Start a background command on the machine, without a terminal, and append its output to `log`.
 
-    The command becomes a child of the machine's init process. Otherwise powering off would have to wait for the host's
-    init to reap the command, which takes seconds in some containers.
+    The machine's init process becomes the command's parent, because the host's init can be slow to reap processes.
     """
     with log.open("ab") as file:
         subprocess.Popen(  # the program dies with its machine; nothing waits for it

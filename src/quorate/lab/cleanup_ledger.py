@@ -1,10 +1,7 @@
-"""Records a lab's processes, cgroups and shared disks in a file, so that the lab can always be removed.
+"""Records a lab's processes, cgroups and shared disks in a file, so that cleanup can find them all.
 
-Bridges, addresses, packet filters and mounts need no entry: they live in the namespaces of the recorded processes, and
-disappear when those processes exit.
-
-A process or cgroup is recorded before it can do anything. The kernel reuses PIDs, so a process entry also holds the
-start time and the boot id.
+Each process or cgroup is recorded before its first use. Bridges, addresses, packet filters and mounts need no entry,
+because they disappear with the namespaces of the recorded processes.
 """
 
 from __future__ import annotations

@@ -160,7 +160,10 @@ class Lab:
         return began_s
 
     def power_on(self, name_or_number: str | int, program: tuple[str, ...] | None = ("quorate",)) -> float:
-        """Power on a machine, and start Quorate on it with the command `program`, unless that is None."""
+        """Power on a machine and start Quorate on it. Return the CLOCK_BOOTTIME of the power-on.
+
+        `program` is the argv prefix that runs Quorate. If it is None, Quorate is not started.
+        """
         machine = self.machine(name_or_number)
         with self.locked():
             if self.backend.is_on(machine):
@@ -237,9 +240,9 @@ class Lab:
         return began_s
 
     def freeze(self, name_or_number: str | int, role: str | None = None) -> float:
-        """Freeze a whole machine and disconnect its networks.
+        """Freeze a whole machine and disconnect its networks, or freeze only one of its processes.
 
-        If `role` names a process, such as `etcd`, only send SIGSTOP to that process instead.
+        `role` selects that process, such as `etcd`. The process gets SIGSTOP, and the networks stay connected.
         """
         machine = self.machine(name_or_number)
         with self.locked():
@@ -348,7 +351,7 @@ def destroy_lab(directory: Path) -> bool:
 def _require_safe_ownership(directory: Path) -> None:
     """Raise LabError if another user owns the lab's directory or could replace it.
 
-    Root enters the namespaces of the PIDs stored in that directory, so such a user could run programs as root.
+    The lab, as root, enters the namespaces of the PIDs stored there. Whoever controls those PIDs could become root.
     """
     try:
         with locate_file(str(directory), follow=False) as location:

@@ -47,7 +47,7 @@ def idle_cores(seconds: float) -> float:
 
 
 def wait_for_idle_cpu() -> None:
-    """Wait until `MIN_IDLE_CORES` have been idle for a second, or for at most `READY_TIMEOUT_S`."""
+    """Wait until the host has at least `MIN_IDLE_CORES` idle cores. Give up after `READY_TIMEOUT_S`."""
     for _ in range(int(READY_TIMEOUT_S)):
         if idle_cores(1.0) >= MIN_IDLE_CORES:
             return
@@ -55,7 +55,7 @@ def wait_for_idle_cpu() -> None:
 
 @dataclass(frozen=True, slots=True)
 class ClusterBootstrap:
-    """Bootstraps the cluster of one lab. `program` is the argv prefix of every command; tests replace it."""
+    """Bootstraps the cluster of one lab. `program` is the argv prefix that runs the `quorate` CLI."""
 
     plan: LabPlan
     backend: Backend
@@ -66,9 +66,9 @@ class ClusterBootstrap:
     """Extra lines for node.toml."""
 
     def bring_up(self, nodes: int | None = None) -> None:
-        """Start the nodes one by one, because etcd accepts only one new member at a time.
+        """Form the cluster. Nodes join one by one, because etcd accepts only one new member at a time.
 
-        With `nodes`, only that many machines become nodes.
+        `nodes` is the number of machines to use; None means all.
         """
         first, *others = self.plan.node_machines[:nodes]
         self.create(first)
@@ -170,7 +170,7 @@ class ClusterBootstrap:
     def _write_settings(self, machine: Machine) -> None:
         """Write the lab-specific settings to the machine's node.toml.
 
-        In a lab without namespaces, they keep a node that runs as root from changing the host's network.
+        In a lab without namespaces, these settings forbid the node to change the host's network configuration.
         """
         lines = [] if self.plan.namespaces else ["address_guard = false", "manage_fabric = false"]
         lines += [] if self.plan.console else ["console_port = 0"]

@@ -1,6 +1,6 @@
 """Runs `quorate` commands on lab machines without starting a new Python interpreter for each.
 
-The commands go to the fork server `cli.forked_commands`, which is started on first use.
+A server process (`cli.forked_commands`) imports the CLI once, and then forks for each command.
 """
 
 from __future__ import annotations

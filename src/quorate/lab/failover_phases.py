@@ -57,7 +57,7 @@ class FailoverPhases:
 
 
 def measure_phases(entries: list[LogEntry], group: str, began_s: float) -> FailoverPhases | None:
-    """Measure the phases of the group's first failover or move after `began_s`. Return None without one."""
+    """Measure the phases of the group's first failover or move in `entries`, or return None if none."""
     suspected = {"suspect", "suspect at a quicker pace"}
     detected = next((e.at_s for e in entries if e.event == "authority" and e.fields.get("branch") in suspected), None)
     assigned = [e for e in entries if e.event == "assignment" and e.fields.get("group_name") == group]
@@ -88,7 +88,7 @@ def measure_phases(entries: list[LogEntry], group: str, began_s: float) -> Failo
 
 
 def describe_restart(entries: list[LogEntry], began_s: float) -> str:
-    """Describe how long a group's local restart took: to detect the failure, and to start again."""
+    """Describe a group's restart on the same node: the failure detection time and the start time."""
     seen = next((entry.at_s for entry in entries if entry.event == "group changing"), None)
     if seen is None:
         return "the group restarted on the same node, too quickly to measure the phases"

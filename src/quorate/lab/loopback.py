@@ -125,9 +125,9 @@ class LoopbackBackend(SharedKernelBackend):
 
     @override
     def processes(self, machine: Machine) -> list[int]:
-        """Return the PIDs of the node's processes, found by a marker in their environment.
+        """Return the PIDs of the node's processes, identified by an environment variable that the lab sets.
 
-        A process whose environment cannot be read is included if its parent is included.
+        If a process's environment is unreadable, the process belongs to the same node as its parent.
         """
         mark = f"{MACHINE_ENV_VAR}={self._directory / machine.name}".encode()
         found, unreadable = list[int](), set[int]()

@@ -54,10 +54,10 @@ def sync() -> None:
 
 @contextlib.contextmanager
 def simulate_power_loss(directory: Path, init_process: int) -> Iterator[None]:
-    """Drop the machine's unsynced data after the `with` block has killed its processes. May raise OSError.
+    """Drop the machine's unsynced data. The `with` block must kill the machine. May raise OSError.
 
-    The file system is held open during the block, because an unmount would flush it. It is shut down only afterwards,
-    so that no process can mistake a dropped write for a success.
+    The file system stays open during the block, because an unmount would flush the data. Writes are dropped only after
+    the block, when no process is left that could acknowledge a lost write.
     """
     with contextlib.ExitStack() as held:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the machine has just exited by itself
@@ -75,7 +75,7 @@ def simulate_power_loss(directory: Path, init_process: int) -> Iterator[None]:
 
 @contextlib.contextmanager
 def open_root(device: str) -> Iterator[int]:
-    """Open the root directory of the ext4 on a device, wherever a machine has mounted it. May raise OSError."""
+    """Yield a descriptor of the root directory of the ext4 file system on `device`. May raise OSError."""
     with contextlib.ExitStack() as held:
         held.callback(os.close, mounted := file_systems.mount_detached(device, "ext4"))
         held.callback(os.close, top := os.open(".", os.O_RDONLY | os.O_CLOEXEC, dir_fd=mounted))

@@ -96,8 +96,8 @@ class NamespaceBackend(SharedKernelBackend):
     def power_off(self, machine: Machine) -> None:
         """Disconnect the machine's networks, kill all its processes simultaneously, and drop unsynced data.
 
-        The whole cgroup is killed, not only the init process. Init cannot exit until every process in its PID namespace
-        has been reaped, and some have a parent outside that namespace, which may be frozen.
+        Killing only the init process could hang: init waits until all processes in its PID namespace are reaped, and
+        their parents may be frozen. So this method kills the whole cgroup.
         """
         process = self._init_process(machine)
         self._switch.unplug(machine)
@@ -160,7 +160,7 @@ class NamespaceBackend(SharedKernelBackend):
         return cgroup.processes(self._cgroup_of(machine))
 
     def freeze(self, machine: Machine) -> None:
-        """Freeze the machine. Disconnect its networks first, or the host's kernel would still answer its packets."""
+        """Disconnect the machine's networks, so that the kernel stops answering packets, then freeze it."""
         self._init_process(machine)
         self._switch.unplug(machine)
         cgroup.freeze(self._cgroup_of(machine), frozen=True)
@@ -168,7 +168,7 @@ class NamespaceBackend(SharedKernelBackend):
     def unfreeze(self, machine: Machine) -> None:
         """Reconnect the networks, then resume all processes, including those stopped by a signal.
 
-        Reconnecting first lets the stale processes reach the cluster immediately, which is the harder test.
+        In this order, processes with outdated state reach the cluster at once, which tests the worst case.
         """
         self._init_process(machine)
         self._switch.plug(machine)

@@ -1,10 +1,10 @@
 """Detects outages and split brain from the recorded requests (probes) of a test client.
 
-An outage is a gap between two successful probes that exceeds a threshold. It is measured from the *sending* of the
-first probe to the *response* to the second, so it is never underestimated.
+An outage is a long gap between two successful probes. It lasts from the sending of the first probe to the response to
+the second, so it is never underestimated.
 
-A node counts as continuously active while its responses are at most `MAX_ACTIVE_GAP_MS` apart, because moving a group
-away and back takes longer. If another node served a request during such a period, that proves split brain.
+If a node responds twice within `MAX_ACTIVE_GAP_MS`, the service cannot have moved away and back in between. A response
+from another node in that interval therefore proves split brain.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class Outage:
 
     @property
     def is_certain(self) -> bool:
-        """True if a request failed or was slow during this gap. False if the test client merely stalled."""
+        """True if this outage is real: a request failed or was slow. False if only the test client stalled."""
         return self.failed > 0 or self.length_ms - self.unprobed_ms > OUTAGE_THRESHOLD_MS
 
 

@@ -1,7 +1,7 @@
-"""Defines the machines, networks, names, addresses and directories of a lab (a test cluster on one host).
+"""Defines the machines, networks, addresses and directories of a lab (a test cluster on one host).
 
-Each network is a bridge in the lab's *switch*, a separate network namespace. A veth pair connects a machine to a
-bridge. Its ends are named `net-<network>` on the machine, and `<machine>-<network>` in the switch.
+Each network is a Linux bridge. All bridges are in one network namespace, called the switch. A veth pair connects each
+machine to each of its networks.
 """
 
 from __future__ import annotations
@@ -153,7 +153,7 @@ class VirtualMachineSettings:
 
 @dataclass(frozen=True, slots=True)
 class LabPlan:
-    """The configuration of a lab. `word` is a random suffix that keeps the cgroup names of labs distinct."""
+    """The configuration of a lab: its name, number of nodes, timing profile and backend options."""
 
     name: str
     nodes: int

@@ -1,7 +1,7 @@
-"""The fence device of a lab: a power switch that really powers machines off.
+"""The fence device of a lab (a test cluster): a simulated power switch that turns lab machines off.
 
-On each machine, the fence agent `fence_lab` sends its request to the switch through a socket in the lab's shared
-directory. The switch runs in the process that created the lab.
+The switch runs in the process that created the lab. The fence agent `fence_lab` reaches the switch through a Unix
+socket in the lab's shared directory.
 """
 
 from __future__ import annotations

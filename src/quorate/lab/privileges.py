@@ -1,6 +1,6 @@
-"""Detects what this host allows a lab to do, by trying it.
+"""Detects whether a lab (a test cluster) can use namespaces on this host, by trying to create them.
 
-The UID says little: root in a container cannot create namespaces, while an ordinary user often can.
+Checking the UID is not enough: root in a container may be unable to create namespaces, while other users often can.
 """
 
 from __future__ import annotations

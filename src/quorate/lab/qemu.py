@@ -42,7 +42,7 @@ _SKIPPED: Final = "skipped-time"
 
 
 def prepare_image(directory: Path, wanted: VirtualMachineSettings) -> VirtualMachineSettings:
-    """Build the VM image in a lab's directory. Return `wanted`, updated to say whether KVM is used."""
+    """Build the VM image in a lab's directory. Return the settings `wanted`, adjusted for KVM support."""
     script, image = SOURCE_ROOT / "scripts/lab-image", directory / IMAGE_DIRECTORY
     if not script.exists():
         raise LabError("lab_image_failed", problem="this installation of Quorate has no scripts/lab-image")
@@ -115,7 +115,7 @@ def command(
 
 
 def slow_clock_environment(directory: Path, hardware: VirtualMachineSettings) -> dict[str, str]:
-    """Return the environment variables that slow a program's clock like that of the emulated machines."""
+    """Return the environment variables that slow a host program's clock to match the emulated VMs."""
     return {"LD_PRELOAD": str(directory / IMAGE_DIRECTORY / "slow-clock.so"), "QUORATE_LAB_SLOW": str(hardware.slow)}
 
 

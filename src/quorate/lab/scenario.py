@@ -116,7 +116,7 @@ class Scenario:
     def reset_failures(self) -> None:
         """Reset the failure counts of all nodes. May raise LabError.
 
-        Otherwise a node's third failure within an hour would quarantine it (keep it out of the cluster).
+        Without a reset, the cluster would quarantine a node after its third failure within an hour.
         """
         nodes = decode(encode(self.cli_json("node", "list")), NodeList).nodes
         if failed := [node.name for node in nodes if node.failures]:

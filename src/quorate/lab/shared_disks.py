@@ -1,8 +1,7 @@
 """Disks that several lab machines share, as in a SAN.
 
-All lab machines run on one kernel, so a shared device would also share its page cache. Therefore each machine has its
-own loop device for each disk. A power loss blocks all further writes to the machine's devices, which drops unsynced
-data.
+Each machine has its own loop device for each disk, because machines on one kernel would otherwise share a page cache.
+To simulate a power loss, the lab blocks all writes to one machine's devices, so its unsynced data is lost.
 """
 
 from __future__ import annotations

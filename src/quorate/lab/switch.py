@@ -31,7 +31,7 @@ _SKIP_DAD: Final = read_script(__file__, "skip-dad")
 
 
 class Switch:
-    """A lab's virtual network switch. `inside` wraps commands to run in the switch's network namespace."""
+    """A lab's virtual network switch: a network namespace with one bridge per network."""
 
     def __init__(self, inside: CommandWrapper) -> None:
         self._inside = inside

@@ -232,7 +232,7 @@ class VirtualMachineBackend(NamespaceBackend):
             raise self._not_started(machine, error_text(done))
 
     def _not_started(self, machine: Machine, problem: str) -> LabError:
-        """Build the error for a failed boot. It quotes the end of the console log, which may be deleted next."""
+        """Build the error for a failed boot. The error includes the last lines of the console log."""
         lines = self._log(machine).read_text(errors="replace").splitlines() if self._log(machine).exists() else []
         console = " / ".join(lines[-CONSOLE_TAIL_LINES:]) or "nothing"
         return LabError("virtual_machine_not_started", machine=machine.name, problem=problem, console=console)

@@ -10,10 +10,10 @@ import sys
 
 
 def serve(address: str, port: int, node: str = "") -> None:
-    """Serve connections one at a time, responding to each with `node`, or by default the host name.
+    """Serve HTTP requests one at a time. Each response is the name `node`, or else the host name.
 
-    `node` is for labs whose nodes share one address. It also enables SO_REUSEPORT, so that clients can detect a server
-    that runs on two nodes.
+    Passing `node` also enables SO_REUSEPORT. Two nodes that share an address can then both run the server, so a test
+    can detect split brain.
     """
     listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

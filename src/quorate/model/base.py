@@ -1,7 +1,7 @@
 """Base classes of Quorate's immutable data types, and their JSON serialization.
 
-Decoding drops unknown fields, so an older release would lose them. Therefore a cluster writes new fields only after its
-functional level (the oldest release that may join) has been raised.
+Decoding drops unknown fields, so an older release would lose new ones. The cluster therefore writes a new field only
+after its functional level has been raised, which locks out older releases.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ def field_types_and_defaults(kind: type[Value]) -> dict[str, tuple[Any, Any]]:
 
 
 def field_values(record: Value) -> dict[str, Any]:
-    """Return a record's fields by name. A field `stored_x` is replaced by its user-facing attribute `x`."""
+    """Return a record's fields by name. For a field `stored_x`, return the attribute `x` instead."""
     names = (name.removeprefix("stored_") for name in record.__struct_fields__)
     return {name: getattr(record, name) for name in names}
 

@@ -188,7 +188,7 @@ def check_status_key(node: int, check: str) -> str:
 
 
 def name_index_key(kind: str, text: str) -> str:
-    """Return the etcd key that keeps names unique, ignoring case, among objects of this kind (I-13)."""
+    """Return the etcd key that reserves the name `text` for one object of this kind, ignoring case."""
     return f"{NAME_INDEX}{kind}/{text.casefold()}"
 
 
@@ -198,10 +198,10 @@ def fencing_history_key(node: int) -> str:
 
 
 def checkpoint_key(resource: str, checkpoint_id: str) -> str:
-    """Return the key of the state of one checkpoint of a resource."""
+    """Return the key of a checkpoint's metadata. A checkpoint is a copy in etcd of a resource's files."""
     return f"{CHECKPOINT}{resource}/{checkpoint_id}"
 
 
 def checkpoint_chunk_key(resource: str, checkpoint_id: str, slot: str, number: int) -> str:
-    """Return the key of one chunk of the content of a checkpoint."""
+    """Return the key of one data chunk of a checkpoint (a copy in etcd of a resource's files)."""
     return f"{CHECKPOINT_DATA}{resource}/{checkpoint_id}/{slot}/{number:03}"

@@ -135,9 +135,9 @@ ALERT_KINDS: Final = {
 
 
 def current_property_name(owner: str, key: str) -> str:
-    """Return the current name for a deprecated property name, such as `mode@n2` for `way@n2`.
+    """Translate a deprecated property name in `key` to its current name: `way@n2` becomes `mode@n2`.
 
-    Other keys are unchanged.
+    Any other key is returned unchanged.
     """
     return _translate(PROPERTIES.get(owner, {}), key)
 

@@ -37,8 +37,8 @@ class Severity(enum.Enum):
 class Problem(Value, frozen=True, kw_only=True):
     """An error or warning about a request.
 
-    `what` describes it in a sentence. `where` is the dotted path of the invalid value, or empty for the whole request.
-    `remedy` says what to do. `override` names the option that downgrades the error to a warning, if that is safe.
+    `what` describes the problem, and `remedy` says what to do. `where` is the dotted path of the invalid value, or
+    empty for the whole request. `override`, if set, names an option that turns the error into a warning.
     """
 
     code: str
@@ -114,7 +114,7 @@ def suggest_name(name: str, known: Iterable[str]) -> str:
 def to_capped_problems(
     found: Sequence[T], problem: Callable[[T], Problem], max_problems: int = MAX_REPORTED_PROBLEMS
 ) -> list[Problem]:
-    """Convert the first `max_problems` entries of `found` to problems. Count any others in one extra problem."""
+    """Convert up to `max_problems` entries of `found` to problems, and add an "N more" error if needed."""
     problems = [problem(each) for each in found[:max_problems]]
     if len(found) > max_problems:
         problems.append(error("more_problems", more=pluralize(len(found) - max_problems, "more problem")))

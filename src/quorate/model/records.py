@@ -59,7 +59,7 @@ class HasRevision(Protocol):
 
 
 def unchanged_guard(key: str, known: HasRevision | None) -> Guard:
-    """Return a compare-and-swap guard that `key` is unchanged since `known` was read, or still absent if None."""
+    """Return an etcd compare: `key` is unchanged since `known` was read. None requires an absent key."""
     return KeyAbsent(key) if known is None else KeyUnchanged(key, known.revision)
 
 

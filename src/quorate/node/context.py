@@ -125,7 +125,7 @@ class NodeContext:
 
     @property
     def known_epoch(self) -> int:
-        """The highest leader term (epoch) in the cache or on disk. It identifies the latest forced quorum."""
+        """The highest coordinator epoch (like a Raft term) that this node knows, from its cache or disk."""
         return max(self.view.authority.epoch, self.saved_cluster.epoch)
 
     def non_heartbeat_networks(self) -> tuple[str, ...]:
@@ -197,8 +197,8 @@ class NodeContext:
     async def defer_to_leases(self, unless: Callable[[], object] = bool) -> None:
         """Delay non-urgent work while a lease is at risk or a failover is under way, to keep load off etcd.
 
-        The wait ends early if `unless()` is true. It lasts at most twice the maximum takeover time, counted from the
-        first waiter, because a node can stay unreachable indefinitely.
+        The wait ends early if `unless()` returns True. A node can stay unreachable forever, so all callers share one
+        deadline: twice the maximum takeover time.
         """
         if not self._are_leases_at_risk():
             return
@@ -216,10 +216,10 @@ class NodeContext:
         return any(known.record.suspicion is not None for known in self.view.authority.up().values())
 
     async def wait_for_next_check(self, interval_s: float) -> None:
-        """Sleep for `interval_s`, and also until the daemon's main loop has run again. For periodic tasks.
+        """Pause a periodic task for `interval_s`, and until the daemon's main loop has run again.
 
-        The main loop runs on every change, and otherwise about once a second. So on an idle node all periodic tasks
-        wake together, which saves CPU time.
+        On an idle node, the main loop runs about once a second. All periodic tasks then wake together, which saves CPU
+        time.
         """
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
         assert task is not None

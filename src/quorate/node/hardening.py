@@ -1,7 +1,6 @@
 """Protect the sentinel (the node's supervisor process) from running out of memory, CPU time and descriptors.
 
-This module also has the sentinel's log function and its single-instance lock. This module uses only the standard
-library.
+The sentinel's log function and single-instance lock are also here. This module uses only the standard library.
 """
 
 from __future__ import annotations
@@ -79,7 +78,7 @@ def acquire_process_lock(path: Path, timeout_s: float) -> int | None:
 def lock_with_timeout(descriptor: int, timeout_s: float) -> bool:
     """Lock an open file or directory. Return False if another process still holds the lock after `timeout_s`.
 
-    `flock` has no timeout, and a signal would also interrupt other waits in this process. So this function polls.
+    This function polls, because `flock` has no timeout.
     """
     deadline_s = time.monotonic() + timeout_s
     while True:

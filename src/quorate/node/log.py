@@ -3,8 +3,8 @@
 Event names are short and fixed, for filtering. The human-readable message is in the `detail` field. The cluster
 property `log_level` sets the minimum level, and `log_level` in node.toml can make one node more verbose.
 
-No third-party logging library is used: one took a fifth of the daemon's startup time, and a killed daemon must restart
-before the node's lease expires (docs/decisions/0024).
+A third-party logging library would slow down the daemon's start. After a crash, the daemon must be back before the
+node's lease expires (decision 0024).
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class DaemonLog:
         """The recently logged retries by event and reason, and until when each is suppressed."""
 
     def set_level(self, node_level: str, cluster_level: int = DEFAULT_LEVEL) -> None:
-        """Set the log level to the more verbose of the node's (from node.toml, may be empty) and the cluster's."""
+        """Set the log level to the more verbose of the two levels. `node_level` is "" if node.toml sets none."""
         level = len(LEVELS) - cluster_level
         self._min_level = min(level, LEVELS.index(node_level)) if node_level else level
 
@@ -90,8 +90,8 @@ log: Final = DaemonLog()
 class LibraryLogHandler(logging.Handler):
     """Forwards `logging` records of the web server, asyncio and the REST API to the daemon's log.
 
-    An unauthenticated client can trigger a web server message with every request. So each call site is rate-limited to
-    a few lines a minute, and its next line says how many were dropped.
+    Each logging call site is limited to a few lines a minute, so that unauthenticated clients cannot flood the log. The
+    next line that is logged says how many were dropped.
     """
 
     def __init__(self, target: DaemonLog, now_s: Callable[[], float] = boot_time_s) -> None:

@@ -155,7 +155,7 @@ RESEND_AT_TIMEOUT_FRACTIONS: Final = (0.25, 0.35)
 async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> CommitResult:
     """Execute an etcd transaction, and resend it if the response is slow. May raise StoreError.
 
-    A request can be lost in a leader election. Only a compare-and-swap is resent, because it cannot be applied twice.
+    A leader election can lose a request. Only compare-and-swap transactions are resent, as they cannot apply twice.
     """
     written = {write.key for write in request.writes}
     is_executed_once = any(guard.key in written for guard in request.guards if not isinstance(guard, ValueEquals))

@@ -303,9 +303,9 @@ class ActionEffects(LocalValue):
 
 
 def action_effects(preview: Preview, groups: int = 0) -> ActionEffects:
-    """Return the effects of an action, from the cluster's preview.
+    """Return the predicted effects of an action, based on the cluster's dry run `preview`.
 
-    `groups` is the total number of groups, used to count the unaffected ones. 0 means unknown.
+    `groups` is the total number of groups, or 0 if unknown. It is used to count the unaffected groups.
     """
     offline = [
         GroupEffect(one.group, "not served", "; ".join(one.why), True) for one in preview.unserved if not one.before

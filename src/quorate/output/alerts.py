@@ -22,7 +22,7 @@ def _filters(receiver: AlertReceiverView) -> tuple[str, str]:
 
 
 def receiver_target(receiver: AlertReceiverView) -> str:
-    """Return an alert receiver's address or program, or a placeholder if that is a secret."""
+    """Return an alert receiver's address or program. A secret address is replaced by a placeholder."""
     return receiver.target or "(secret)"
 
 

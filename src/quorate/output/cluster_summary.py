@@ -1,4 +1,4 @@
-"""The cluster summary on every web console page and in `quorate top`: state, status indicators and data age."""
+"""Builds the cluster summary that the web console and `quorate top` show: state, indicators and data age."""
 
 from __future__ import annotations
 
@@ -41,12 +41,12 @@ class ClusterSummary(LocalValue):
 
     @property
     def age_s(self) -> float:
-        """Return the age of the node's cache, in seconds."""
+        """Return the age of the cluster data, in seconds, as the responding node reports it."""
         return self.me.as_of.age_s if self.me.as_of is not None else 0.0
 
     @property
     def other_consoles(self) -> tuple[tuple[str, str], ...]:
-        """Return the name and host of each other node, for links to its console."""
+        """Return the name and address of each other node, for links to their web consoles."""
         hosts = [urlsplit(endpoint).hostname or "" for endpoint in self.me.endpoints]
         nodes = [(node.name, set(node.addresses.values())) for node in self.status.nodes if node.name != self.me.node]
         found = ((name, next((host for host in hosts if host in own), "")) for name, own in nodes)
@@ -89,7 +89,7 @@ def summarize(
 
 
 def with_display_state(group: GroupView, clock: DisplayClock) -> GroupView:
-    """Return the group with the state `starting` if it was just assigned and its owner has not reported yet."""
+    """Return `group`, with its state shown as `starting` if it was just told to start but still reads `offline`."""
     is_new = (
         group.state == "offline" and group.desired_state == "online" and clock.age_s(group.since) < GROUP_START_GRACE_S
     )
@@ -139,7 +139,7 @@ def groups_without_failover_target(forecast: Forecast) -> dict[str, list[str]]:
 
 
 def groups_at_risk(summary: ClusterSummary) -> set[str]:
-    """Return the groups that one node failure would stop, including by loss of the majority."""
+    """Return the groups that a single node failure would take offline, directly or through loss of quorum."""
     online = (group.name for group in summary.status.groups if group.state == "online")
     return {
         *groups_without_failover_target(summary.forecast),

@@ -1,8 +1,8 @@
 """Renders a group's dependencies in DOT, for Graphviz (decision 0235).
 
-Every resource is above its dependencies. Its box shows its state by a word, a color and a border style. Multiple
-dependencies pass through an *and* node, and alternatives through an *or* node. A start order without a dependency
-(`starts_after`) is a dotted edge.
+Each resource is a box above its dependencies, and shows its state by a word, a color and a border style. Edges to
+several required dependencies pass through an *and* vertex, and edges to alternatives through an *or* vertex. A dotted
+edge is an ordering constraint without a dependency (`starts_after`).
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ def _connected(members: Mapping[str, DependencyView], about: str) -> dict[str, D
 
 
 def _edges(one: DependencyView, shown: Mapping[str, DependencyView]) -> Iterator[str]:
-    """Yield the DOT edges of a resource. The IDs of *and* and *or* nodes have a line break, unlike resource names."""
+    """Yield the DOT statements for one resource's edges, including the *and* and *or* vertices that they need."""
     resource = needs_all = _quoted(one.resource)
     if len(one.parts) > 1:
         needs_all = _quoted(one.resource, "and")

@@ -26,7 +26,7 @@ def incident_outcome(found: IncidentSummary | IncidentView) -> str:
 def _split_summary(sentence: str) -> tuple[str, str]:
     """Split an incident's summary into the event and the outcome for the groups.
 
-    The reason in parentheses comes from the resource. It can contain semicolons and unbalanced parentheses.
+    The summary can quote a resource's error text, which may contain semicolons and unbalanced parentheses.
     """
     places = [at for at, character in enumerate(sentence) if character == ";"]
     outside = (at for at in places if sentence.count("(", 0, at) <= sentence.count(")", 0, at))

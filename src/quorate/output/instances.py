@@ -10,7 +10,7 @@ MAX_INSTANCE_ROWS = 8
 
 
 def location_text(group: GroupView) -> str:
-    """Return where a group runs: its owner, both nodes of a move, or the number of nodes with an instance."""
+    """Return where a group runs: its owner, `source → target` during a move, or a clone's node count."""
     if group.instances is not None:
         return group.instances.place if group.desired_state == "online" or group.instances.working else ""
     return f"{group.owner} → {group.moving_to}" if group.moving_to else group.owner

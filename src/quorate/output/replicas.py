@@ -14,7 +14,7 @@ _LABELS: Final = {"complete": "in sync", "answered": "responding", "silent": "un
 
 
 def replica_state_label(role: str) -> str:
-    """Return the display label for a replica's state. The API's state names are kept for Quorate 1.x."""
+    """Return the label to display for a replica state from the API, such as `in sync` for `complete`."""
     return _LABELS.get(role) or humanize_identifier(role)
 
 

@@ -23,7 +23,7 @@ NODE_FIELD_PREFIX: Final = "node:"
 
 
 class TemplateField(LocalValue):
-    """An input field of a service template. It also shows the errors of the property with the same name."""
+    """An input field of a service template. Errors in the resource property of the same name appear at this field."""
 
     name: str
     label: str
@@ -164,7 +164,7 @@ def _address(answers: FormValues, needs: tuple[NewResource, ...] = ()) -> tuple[
 
 
 def _routing_resources(answers: FormValues, service: tuple[NewResource, ...]) -> tuple[NewResource, ...]:
-    """Return the resources that direct traffic to the service. Nothing depends on them, so they stop first."""
+    """Return the resources that route traffic to the service: a cloud address and a health probe port, if set."""
     address = tuple(one for one in service if one.name == "address")
     cloud: dict[str, PropertyValue] = {
         **_pick(answers, "provider", "token"),
@@ -277,7 +277,7 @@ def _virtual_machine(answers: FormValues) -> tuple[NewResource, ...]:
 
 
 def _share(answers: FormValues, kind: str, properties: Mapping[str, PropertyValue]) -> tuple[NewResource, ...]:
-    """Return the resources of a file share. The virtual IP starts last, so clients wait instead of failing."""
+    """Return the resources of a file share. The virtual IP starts last, so that no client connects too early."""
     disk = _disk(answers)
     server = _resource(answers, SERVER_RESOURCE_NAME, kind, disk, {**_pick(answers, "directory"), **properties})
     return (*disk, server, *_address(answers, (server,)))
@@ -293,7 +293,7 @@ def _smb_share(answers: FormValues) -> tuple[NewResource, ...]:
 
 
 def _redis(answers: FormValues) -> tuple[NewResource, ...]:
-    """Return a Redis service's resources. Redis replicates asynchronously, so they allow a lossy failover."""
+    """Return a Redis service's resources. They allow data loss on failover, as Redis replicates asynchronously."""
     *first, server = _server(answers, "redis", _pick(answers, "password"))
     return (*first, replace(server, common={**server.common, "acceptable_loss": "any"}))
 

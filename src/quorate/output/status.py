@@ -14,7 +14,7 @@ def is_outdated(status: ClusterStatus) -> bool:
 
 
 def status_headline(status: ClusterStatus) -> str:
-    """Summarize the cluster's state in one line. Stale data is flagged, and gets no node and group counts."""
+    """Summarize the cluster's state in one line. If `status` is stale, say so and omit node and group counts."""
     errors = sum(one.severity is Severity.ERROR for one in status.problems)
     counts = (("error", errors), ("warning", len(status.problems) - errors))
     problems = join_names([pluralize(number, kind) for kind, number in counts if number] or ["no problems"])
@@ -29,7 +29,7 @@ def status_headline(status: ClusterStatus) -> str:
 
 
 def cluster_details(status: ClusterStatus, *, verbose: bool = False) -> tuple[tuple[str, str], ...]:
-    """Return the votes, timings and other details of the whole cluster."""
+    """Return cluster-wide details for `quorate status`, such as quorum and timings, as (label, value) rows."""
     bound = f"{status.takeover_bound_s * 1000:.0f} ms, plus the start of the resources (profile {status.profile})"
     seen, last = status.as_of, status.backup
     return (

@@ -14,7 +14,7 @@ DAYS_PER_WEEK: Final = 7
 
 
 class DisplayClock:
-    """Formats timestamps relative to `now`, in the cluster's time zone or, if unknown, the local one."""
+    """Formats timestamps relative to `now`, in the cluster's time zone (fallback: the local time zone)."""
 
     def __init__(self, now: dt.datetime, time_zone: str) -> None:
         try:
@@ -28,7 +28,7 @@ class DisplayClock:
         return f"{self.now:%A} {self.now.day} {self.now:%B, %H:%M}"
 
     def when(self, at: str) -> str:
-        """Format a timestamp: today's as 02:05, the last week's as Tue 22:41, an older one as 21 Nov."""
+        """Format a timestamp briefly: "02:05" if it is today, "Tue 22:41" if within a week, else "21 Nov"."""
         found = self._parse(at)
         if found is None:
             return at

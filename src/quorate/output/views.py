@@ -273,7 +273,7 @@ def _groups(groups: tuple[GroupView, ...]) -> Table:
         return location_text(group) or "-"
 
     def differing(group: GroupView) -> str:
-        """List the group's resources whose state differs from the group's, such as one that has failed."""
+        """List the resources whose state differs from their group's state, such as a failed resource."""
         told = {"on_hold": "offline", "failed": "online"}.get(group.state, group.state)  # name what has failed
         return ", ".join(f"{r.name} {humanize_identifier(r.state)}" for r in group.resources if r.state != told)
 

@@ -1,7 +1,7 @@
-"""The interface to a light witness: a two-node cluster's tie-breaker record on a share or object store.
+"""The interface to a light witness, the tie-breaker of a two-node cluster.
 
-Unlike a full witness, it runs no etcd member. The implementations are in `adapters.quorum_storage`, and
-`core.quorum.light_witness` decides which node may write the record.
+A light witness is one record on a file share or object store, and runs no etcd member. `adapters.quorum_storage`
+implements this interface. `core.quorum.light_witness` decides which node may write the record.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class LightWitness(Protocol):
     async def read(self) -> LightWitnessRecord | None:
         """Return the witness record, or None if none was ever written. May raise WitnessLost.
 
-        The share or object store may return a stale record from its cache. A `swap` based on it then changes nothing.
+        The result may come from a stale cache. That is safe, because `swap` fails if `expected` is outdated.
         """
         ...
 

@@ -1,10 +1,10 @@
 """The interface to the quorum storage: a shared disk or directory with the data of a tie-breaking etcd member.
 
 At most one node, the *holder*, runs that member (design §3). The holder writes a *claim* record to the storage, and
-increments a counter in the claim at least once per lease period. If that fails, the holder must stop the member.
+increments a counter in the claim at least once per lease period. If a write fails, the holder must stop the member.
 
-Another node may take over once the counter has not changed for longer than a lease period. If the storage has a lock
-that is released when the holder dies, a free lock is enough.
+Another node may take over once the counter has not changed for longer than a lease period. Some storage has a lock that
+is released when the holder dies. There, another node may take over as soon as the lock is free.
 
 The claim also contains the member's Raft position, to detect outdated storage such as a restored snapshot.
 """
@@ -58,11 +58,11 @@ class ClaimState(LocalValue):
 
 
 class StorageLost(Exception):
-    """Raised if the quorum storage is unreachable or held by another node. The caller must stop etcd on it."""
+    """Raised if the quorum storage is unreachable or held by another node. Stop the storage's etcd member then."""
 
 
 class ClaimRefused(Exception):
-    """Raised if this node cannot take control of the quorum storage now. `problem` has reason and remedy."""
+    """Raised if this node cannot currently take control of the quorum storage. `problem` says why."""
 
     def __init__(self, problem: Problem) -> None:
         super().__init__(problem.what)
@@ -82,9 +82,9 @@ class QuorumStorageHandle(Protocol):
 
     @property
     def descriptors(self) -> tuple[int, ...]:
-        """The file descriptors that every process that writes to the quorum storage must inherit.
+        """The file descriptors that a process must inherit in order to write to the quorum storage.
 
-        The storage stays locked (a directory) or mounted (a disk) until the last of these processes has closed them.
+        While any process has them open, a shared directory stays locked, and a shared disk stays mounted.
         """
         ...
 
@@ -106,10 +106,10 @@ class QuorumStorageHandle(Protocol):
         ...
 
     async def give_up(self, *, permanently: bool = False) -> None:
-        """Release the quorum storage, after its etcd member has exited. Call this even if control was lost.
+        """Release the quorum storage after its etcd member has exited. Call this even after StorageLost.
 
         If the storage does not respond, the cleanup finishes in the background. Set `permanently` if the cluster no
-        longer uses this storage, so that it need not stay reserved.
+        longer uses this storage, so that the storage need not stay reserved.
         """
         ...
 
@@ -119,15 +119,14 @@ class QuorumStorage(Protocol):
 
     @property
     def lock_ends_with_holder(self) -> bool:
-        """True if the storage's lock is released as soon as the last process that holds it dies.
+        """True if the storage's lock is released automatically when the processes that hold the lock die.
 
-        Otherwise a node may take over only after the holder's heartbeat counter has been unchanged for a whole lease
-        period.
+        If False, another node may take over only after the holder has sent no heartbeat for a whole lease period.
         """
         ...
 
     async def check(self) -> tuple[Problem, ...]:
-        """Test if the storage is suitable, without disturbing its holder. Return the problems, if any."""
+        """Test whether the storage is suitable, without disturbing the node that uses it. Return any problems."""
         ...
 
     async def evidence(self) -> ClaimState:
@@ -145,13 +144,13 @@ class QuorumStorage(Protocol):
     ) -> QuorumStorageHandle:
         """Take control of the quorum storage for `node`, by writing a claim (an ownership record) to it.
 
-        Set `known` if the cluster has used this storage before. Storage without a claim is then refused, because it may
-        be an unmounted directory. `newest` is the latest Raft position that the caller knows.
+        Set `known` if the cluster has used this storage before. The storage must then already contain a claim, which
+        rules out an unmounted directory. `newest` is the latest Raft position that the caller knows.
 
         `unchanged_claim` is the previous holder's claim, which the caller has seen unchanged for longer than a lease
         period. Pass None if there is no claim, or if a free lock shows that the holder has died.
 
-        May raise StorageLost. Raises ClaimRefused if another node holds the storage, if the claim has changed, or if
-        the storage belongs to another cluster or is older than `newest`.
+        May raise StorageLost. Raises ClaimRefused if another node holds the storage or has changed the claim. Also
+        raises ClaimRefused if the storage belongs to another cluster, or its Raft position is behind `newest`.
         """
         ...

@@ -33,8 +33,8 @@ class DaemonObjectRef(LocalValue):
 
 
 def by_reference(target: T) -> T:
-    """Wrap an argument of a worker job, so that the job gets a proxy whose method calls run in the daemon.
+    """Mark an argument of a worker-process job as passed by reference, instead of being pickled.
 
-    Calls on the proxy are synchronous, even for async methods. Their results are cached until the job ends.
+    The job gets a proxy, whose method calls run in the daemon. Each call blocks, and its result is cached for the job.
     """
     return cast("T", DaemonObjectRef(target))

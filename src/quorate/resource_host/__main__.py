@@ -1,6 +1,6 @@
 """The entry point of a resource host, the process that starts, monitors and stops resources.
 
-Tests can pass `-` as the path for `--lease`, `--holdings` or `--guard`, to disable that safety mechanism.
+The options `--lease`, `--holdings` and `--guard` each take a path. Tests can pass `-` to disable that safety feature.
 """
 
 from __future__ import annotations
@@ -89,7 +89,7 @@ async def _serve(settings: HostSettings) -> None:
 
 
 class _PausableLoop(asyncio.SelectorEventLoop):
-    """An event loop whose timers and timeouts, including those of resource types, exclude time spent suspended."""
+    """An event loop whose clock stops while the process is suspended, so that a suspension causes no timeouts."""
 
     @override
     def time(self) -> float:

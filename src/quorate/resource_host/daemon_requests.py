@@ -1,6 +1,6 @@
-"""Forward API requests from the programs that resources run to the node's Quorate daemon.
+"""Forward API requests from a resource's programs to the Quorate daemon on the same node.
 
-A daemon restart must not make a program fail. So unanswered requests are resent when the daemon reconnects.
+Unanswered requests are resent when the daemon reconnects, so that a daemon restart does not make a program fail.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class DaemonRequestForwarder:
     def release_locks(self, instance: Instance) -> None:
         """Ask the daemon to release the cluster locks of a resource whose programs have exited.
 
-        This does not wait for a response. A disconnected daemon gets the list of held locks when it reconnects.
+        Do not wait for a response. If the daemon misses the request, it gets the list of held locks on reconnection.
         """
         request = ProgramRequest(method="DELETE", path=LOCKS_URL_PATH)
         self._send(RequestToCluster(uuid.uuid4().hex, instance.resource_id, instance.token, request))

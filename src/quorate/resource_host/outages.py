@@ -1,7 +1,7 @@
-"""Detect network outages that are too short to expire the node's lease, so that they do not fail health checks.
+"""Detect brief network outages, so that a health check that fails during one does not fail the resource.
 
-During an outage, programs that use replicated or network disks block, although they are healthy. An outage is detected
-as an unusually long gap between two lease renewals (decision 0283).
+During an outage, healthy programs block if they use replicated or network disks. This module treats an unusually long
+gap between two renewals of the node's lease as an outage (decision 0283).
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ OUTAGE_RECOVERY_GRACE_S: Final = 5.0
 
 
 class OutageDetector:
-    """Detects brief network outages from gaps between lease renewals, so that they do not fail health checks.
+    """Detects brief network outages from gaps between lease renewals, to excuse health checks that fail meanwhile.
 
     Times are seconds since boot.
     """

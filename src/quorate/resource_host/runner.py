@@ -73,7 +73,7 @@ class ResourceHostRunner:
     """The main object of a resource host process: dispatches the daemon's commands to resources, and sends reports."""
 
     def __init__(self, settings: HostSettings) -> None:
-        """Start the process helper, which launches programs. May raise OSError or BadLeasePage."""
+        """Set up the resource host, and start its program launcher process. May raise OSError or BadLeasePage."""
         self._settings = settings
         self._lease = lease = LeaseReader(settings.lease) if settings.lease is not None else None
         if lease is not None:
@@ -202,7 +202,7 @@ class ResourceHostRunner:
             self.log(resource_id, "warning", message)
 
     async def register_side_effects(self, instance: Instance) -> None:
-        """Tell the node's supervisor (the sentinel) that killing processes is not enough to stop this resource."""
+        """Tell the node's supervisor that this resource makes changes that killing its processes does not undo."""
         if instance.kind.manifest.changes_more:
             await self._handles.register(instance.resource_id, OtherHandle(instance.resource_id))
 
@@ -269,7 +269,7 @@ class ResourceHostRunner:
         )
 
     def handle_resume(self) -> None:
-        """After a lease expiry froze this process, mark killed resources as terminated rather than failed."""
+        """After this process was frozen on lease expiry, mark resources killed meanwhile as terminated, not failed."""
         if self._lease is not None and (total_s := total_frozen_s()) != self._paused_s:
             self._paused_s = total_s
             self._on_lease_expired(frozenset(self._instances) - self._lease.resumed_resources())
@@ -333,7 +333,7 @@ class ResourceHostRunner:
         task.add_done_callback(lambda _: self._opening.pop(resource_id))
 
     async def _run_agent(self, spec: channel.Open, action: AgentAction) -> str:
-        """Run an OCF agent action in a temporary `Instance`, because `spec` may be an earlier configuration."""
+        """Run an OCF agent action in a temporary `Instance`, because `spec` may differ from the current settings."""
         kind = await in_thread(find_type, spec.type_name)
         properties = resolve_properties(kind.manifest, spec.properties, spec.secrets)
         instance = Instance(spec, kind, properties, self, is_probe_only=True)
@@ -468,7 +468,7 @@ class ResourceHostRunner:
         self._open(command, is_read=True)
 
     def _can_replace(self, previous: Instance, command: channel.Open) -> bool:
-        """Return True if a resource's type can be reloaded: the resource is offline, and has its own host process."""
+        """Return True if a resource's type can be reloaded: the resource is offline and alone in this process."""
         is_offline = previous.resource.phase is phases.Phase.OFFLINE
         return self._type_limits is not None and is_offline and previous.spec.type_name == command.type_name
 

@@ -1,7 +1,7 @@
 """Track the secrets that resource types have read, and mask them in everything that a resource host reports.
 
-A resource's output is masked only with its own secrets. Otherwise a program could print guesses, and learn another
-resource's secret from which guess gets masked.
+In a resource's output, only that resource's own secrets are masked. Otherwise a program could guess another resource's
+secret, by printing candidates and seeing which one gets masked.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class SecretRegistry:
         self._masks: dict[str, SecretMask] = {}
 
     def add(self, resource_id: str, name: str, parts: Sequence[str]) -> None:
-        """Register the strings `parts` of a resource's secret property, so that they are masked in its output."""
+        """Register the strings that make up a secret property, so that they are masked in the resource's output."""
         properties = self._values.setdefault(strip_instance_suffix(resource_id), {})
         previous = properties.get(name, [])
         if parts not in previous:
@@ -63,7 +63,7 @@ class SecretRegistry:
         return text
 
     def mask_report(self, report: channel.ResourceHostReport) -> channel.ResourceHostReport:
-        """Return a report with its human-readable fields masked, and then truncated."""
+        """Return a report with secrets masked in its text fields. Long fields are truncated after masking."""
         match report:
             case channel.StateReport():
                 return self._mask_state(report)

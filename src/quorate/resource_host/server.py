@@ -106,7 +106,7 @@ class CommandServer:
     async def start(self, path: Path) -> None:
         """Listen on a Unix socket that only root can open.
 
-        Raises OSError, also if another resource host uses the path.
+        Raises OSError on failure, for example if another resource host uses the path.
         """
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as attempt:
             try:

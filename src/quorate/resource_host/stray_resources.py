@@ -1,8 +1,8 @@
 """Find and stop OCF resources that were left running on this node (decision 0208).
 
-The daemon sends `FindRunningResource` for resources that should not be running here. A resource host that restarts
-after a crash also stops the resources that it had started. It reports them as stopping, so that their groups cannot
-start on another node meanwhile.
+The daemon requests a search (`FindRunningResource`) for resources that should not be running here. After a crash, a
+restarted resource host also stops the resources that it had started earlier. Meanwhile it reports these resources as
+stopping, so that their groups cannot start on another node.
 """
 
 from __future__ import annotations
@@ -76,8 +76,8 @@ class StrayResourceCleaner:
     async def stop_without_lease(self, resources: Iterable[str]) -> list[str]:
         """Stop these OCF resources after the node's lease has expired. Return a message for each failure.
 
-        Groups stop concurrently, and each group's resources in the given order. The start marker files are kept, so
-        that the stop can be repeated if the requesting process (the sentinel) dies before it gets the result.
+        Different groups stop concurrently. Within a group, resources stop in the given order. The files that mark the
+        resources as started are kept, so that the stop can be repeated if its result is lost.
         """
         failures, groups, semaphore = (
             list[str](),

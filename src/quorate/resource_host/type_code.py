@@ -34,8 +34,8 @@ class WrappedBaseException(Exception):
 async def call_type_method(call: Callable[[], Awaitable[ResultT]]) -> ResultT:
     """Call a method of a resource type, wrapping SystemExit and similar exceptions in WrappedBaseException.
 
-    CancelledError propagates only if the resource host canceled the call. It is wrapped too if the type raised it by
-    mistake, for example by awaiting a canceled task.
+    CancelledError propagates unchanged if the resource host canceled the call. Any other CancelledError is wrapped too,
+    such as one from awaiting a canceled task.
     """
     try:
         return await call()
@@ -61,7 +61,7 @@ def safe_text(what: object) -> str:
 
 
 class RateLimiter:
-    """A fixed-window rate limiter. It keeps a resource type that floods the host with reports from slowing the node."""
+    """A fixed-window rate limiter. It prevents a flood of reports from a resource type from slowing the node."""
 
     def __init__(self, reports: int, period_s: float) -> None:
         self._reports = reports

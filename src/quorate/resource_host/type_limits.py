@@ -35,7 +35,7 @@ class ResourceTypeLimiter:
     def __init__(self, record: Path) -> None:
         """Apply the memory and process limits to this process.
 
-        The cgroup's path is written to the file `record`, so that the next resource host can clean it up.
+        Write the cgroup's path to the file `record`, so that a restarted resource host can remove the old cgroup.
         """
         self._cgroup: Path | None = None
         self._record = record

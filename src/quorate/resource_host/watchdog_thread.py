@@ -1,15 +1,14 @@
 """The watchdog thread, which enforces the node's lease and makes the resource host exit if it hangs.
 
-When the lease expires, the thread waits briefly, because the sentinel (the node's supervisor process) may freeze this
-process instead. Then the thread tells the event loop to terminate all resources. If they do not stop in time, the
-thread exits the process, and the kernel kills the resources' programs (design §2(a)).
+When the lease expires, the thread waits briefly, in case the node's supervisor (the sentinel) freezes this process.
+Then the thread tells the event loop to terminate all resources. If they do not stop in time, the thread exits the
+process, and the kernel kills the resources' programs (design §2(a)).
 
-The process can be frozen at any point. So the thread always reads the clock before the lease: after a freeze, it may
-compare an old time with a renewed lease, which is harmless.
+The thread always reads the clock first and the lease second. In the other order, a freeze between the two reads could
+make a renewed lease look expired.
 
-The thread also exits the process if a call into a resource type times out, or if the event loop is blocked for as long
-as that timeout (behaviours 04 §1.1). First it dumps all stacks to stderr, and writes the name of the hung call to a
-file.
+The thread also exits the process if a call into a resource type, or a blocked event loop, exceeds the call timeout
+(behaviours 04 §1.1). Before exiting, the thread dumps all stacks to stderr and writes the hung call's name to a file.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """The resource type Container, which runs a container with Podman.
 
 Podman, `conmon` and the container all run in the resource's sandbox, a set of processes that are killed together. So
-the container cannot outlive the resource or the node's lease. After such a kill, Podman still reports the container as
-running, so Podman's state is never trusted. Each start replaces the container, and the resource counts as alive while
-any process runs in the sandbox.
+the container cannot outlive the resource or the node's lease. Podman's state is never trusted, because Podman still
+reports a container as running after its sandbox was killed. Each start replaces the container, and the resource counts
+as alive while any process runs in the sandbox.
 """
 
 from __future__ import annotations
@@ -220,7 +220,7 @@ class Container(SandboxedService):
 
     @override
     async def offline(self) -> None:
-        """Send the image's stop signal to the container, and kill it after the grace period."""
+        """Send the image's stop signal to the container, and kill the container after the grace period."""
         if self._sandbox is not None:
             self._left_processes = False
             grace_s = self.read_settings(Settings).stop_grace_s

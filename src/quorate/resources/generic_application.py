@@ -182,7 +182,7 @@ class GenericApplication(ResourceType):
 
     @override
     async def probe(self) -> str:
-        """Describe a running instance of the program that the PID file names, or return "" if there is none."""
+        """If the PID file names a running instance of the program, describe that process. Otherwise return ""."""
         found = await self._find()
         if found is None:
             return ""
@@ -242,9 +242,9 @@ class GenericApplication(ResourceType):
 
     @override
     async def offline(self) -> None:
-        """Send the stop signal to the program, and kill it after the grace period.
+        """Send the stop signal to the program, and kill the program after the grace period.
 
-        A program that has subscribed to the stop notification first gets time to finish its work.
+        If the program is waiting on `GET /v1/stopping`, first notify it there and give it time to finish its work.
         """
         program = self._program
         if program is None:

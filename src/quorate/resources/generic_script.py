@@ -142,7 +142,7 @@ class GenericScript(SandboxedService):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the script's `status` succeeds, or raise ResourceFailed. Return False before a start."""
+        """Return False if not started, True if the script's `status` succeeds. Otherwise raise ResourceFailed."""
         if self._sandbox is None:
             return False
         try:

@@ -1,11 +1,11 @@
 """The resource type IP Address: a virtual IP that moves with its group (behaviours 04 §9.3).
 
-`online` first adds the address to an nftables filter that blocks it whenever the node has no lease. Then it probes for
-a duplicate address (ARP/NDP), adds the address to the interface and announces it.
+`online` first sets up an nftables filter that blocks the address whenever the node has no lease. Then `online` probes
+for a duplicate address (ARP/NDP), adds the address to the interface and announces it.
 
-To shorten a failover, `prepare` sends the probe early, while the previous owner may still be stopping. `online` reuses
-a recent result if no machine responded. Otherwise it probes again, because the response may have been the previous
-owner's.
+To shorten a failover, `prepare` sends the probe early, while the previous owner may still be stopping. If that probe is
+recent and got no response, `online` skips its own probe. Otherwise `online` probes again, because a response may have
+come from the previous owner.
 
 In routed mode (as with BGP), the address is added to the loopback interface without probe or announcement (decision
 0256).
@@ -134,7 +134,7 @@ class Settings(msgspec.Struct, frozen=True):
 
     @property
     def probe_enabled(self) -> bool:
-        """Return True if duplicate address detection is on. It is off in routed mode: clouds may answer any probe."""
+        """Return True if duplicate address detection is on. Routed mode skips it: clouds may answer any probe."""
         return self.mode == "arp" and self.probe_timeout_ms > 0
 
     def prefix_bits(self) -> int:
@@ -208,11 +208,11 @@ class IpAddress(ResourceType):
 
     @override
     async def end_found(self) -> None:
-        """Do nothing: a virtual IP that is already on the interface is adopted by `online` without downtime."""
+        """Leave an already configured virtual IP in place, so that `online` can take it over without downtime."""
 
     @override
     async def online(self) -> None:
-        """Tie the virtual IP to the node's lease, probe for a duplicate, add it and announce it to neighbors."""
+        """Bring the virtual IP online: make it expire with the lease, check for duplicates, add it and announce it."""
         settings = self.read_settings(Settings)
         await self.terminate()
         address = self._find_interface(settings)

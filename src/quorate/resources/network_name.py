@@ -219,9 +219,9 @@ class NetworkName(ResourceType):
             self.context.log(f"the DNS record {settings.name} was not deleted: {problem}", level="warning")
 
     async def _keep_updated(self, settings: Settings, previous: Settings | None) -> None:
-        """Update the record periodically, and report failures.
+        """Update the DNS record periodically, and report failures.
 
-        If the name has changed, `previous` holds the previous settings, whose record is deleted first.
+        If the DNS name has changed, first delete the old record, which the settings in `previous` describe.
         """
         if previous is not None:
             await self._delete(previous)

@@ -16,7 +16,7 @@ RHEL_PACKAGE_NAMES: Final = {
 
 
 def install_hint(*packages: str, system: Mapping[str, str] | None = None) -> str:
-    """Return the apt or dnf command that installs these Debian-named packages. `system` overrides os-release."""
+    """Return the apt or dnf command that installs packages, given their Debian names."""
     try:
         system = platform.freedesktop_os_release() if system is None else system
     except OSError:

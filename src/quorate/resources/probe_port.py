@@ -1,7 +1,7 @@
 """The resource type Probe Port: a TCP port that tells a load balancer which node has the service (decision 0256).
 
-The kernel accepts connections even for a stalled or frozen process. So the port is served by a separate process, which
-is killed rather than frozen when the resource must stop.
+A frozen process would keep the port open, because the kernel accepts connections on its behalf. So a separate process
+serves the port, and Quorate always kills that process instead of freezing it.
 """
 
 from __future__ import annotations

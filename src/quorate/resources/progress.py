@@ -20,7 +20,7 @@ _STEPS: Final = itertools.count(1)
 def report_waiting(context: Context, detail: str) -> None:
     """Tell the cluster that a start or stop is still making progress, even if `detail` is unchanged.
 
-    Each call restarts the resource's pending timeout, so the caller must enforce a timeout itself.
+    Each call resets the cluster's start or stop timeout, so the caller must enforce its own overall timeout.
     """
     context.report_progress(detail, next(_STEPS))
 

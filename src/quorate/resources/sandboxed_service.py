@@ -46,7 +46,7 @@ class SandboxedService(ResourceType):
 
     @override
     async def terminate(self) -> None:
-        """Kill all processes of the service, and of the program that controls it."""
+        """Kill all processes of the service, including any running script or agent."""
         self._left_processes = False
         if self._sandbox is not None:
             await self._sandbox.kill()
@@ -109,9 +109,9 @@ def _kind(process: Process) -> tuple[int, str] | None:
 
 
 def _command(process: Process) -> tuple[str, ...]:
-    """Return the command line of a process that runs a generic program, such as sh or python.
+    """Return a process's command line if its executable is generic, such as sh or python, or else ().
 
-    Return () for any other program, whose arguments can change on a restart, as with `haproxy -sf`.
+    Other daemons are identified without their arguments, which can change on a restart, as with `haproxy -sf`.
     """
     with contextlib.suppress(OSError):
         if INTERPRETER_PATTERN.fullmatch(name := process.executable()) or name in {

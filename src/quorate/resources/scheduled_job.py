@@ -1,10 +1,9 @@
 """The resource type Scheduled Job: a program that runs on a cron schedule, on the owner of the group.
 
-Each run is recorded in the cluster database before the program starts, and only the group's owner can write the record.
+The owner records each run in the cluster database before starting the program, and no other node can write that record.
 So no run starts twice, unless the administrator has chosen to repeat runs after a failure.
 
-The resource stays online between runs. After a failed run, the resource reports a partial (*embedded*) failure until a
-run succeeds.
+The resource stays online between runs. After a failed run, it reports a partial failure until a run succeeds.
 """
 
 from __future__ import annotations

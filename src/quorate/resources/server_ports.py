@@ -124,7 +124,7 @@ class PortChecker:
 
 
 def _is_local(address: str) -> bool:
-    """Return True if this node has the address. A test bind is not enough, because of `ip_nonlocal_bind`."""
+    """Return True if this node has the address. With `ip_nonlocal_bind`, a test bind would always succeed."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
         with socket.socket(family, socket.SOCK_DGRAM) as sock:

@@ -35,7 +35,7 @@ _REDIS: Final = re.compile(r"(redis|valkey)-(server|check-rdb)")
 
 
 class ServerSearchKey(Value, frozen=True):
-    """Search criteria for a server process. `place` is its data directory, libvirt domain or container name."""
+    """Identifies the server process to find, by data directory, libvirt domain or container name."""
 
     type: str
     place: str
@@ -84,7 +84,7 @@ def container_name(resource_id: str) -> str:
 
 
 def user_ids(names: Collection[str]) -> set[int]:
-    """Return the UIDs of those of these users that exist on this node."""
+    """Return the UIDs for these user names, skipping users that do not exist on this node."""
     found = set()
     for name in filter(None, names):
         with contextlib.suppress(KeyError):

@@ -1,9 +1,9 @@
 """Uses a PID file to find a resource's program that was started outside the cluster.
 
-A PID file can be stale. So a process is stopped only if its whole command line is the expected one. If the process runs
-the same program with other arguments, the resource does not start, and the administrator must decide.
+A PID file can be stale, so a process matches only if its whole command line is the expected one. If only the arguments
+differ, the resource refuses to start, and the administrator must check the process.
 
-A pidfd is opened before the command line is read, so a signal cannot hit a later process that reuses the PID.
+This module opens a pidfd before reading the command line, so a signal cannot hit a later process with the same PID.
 """
 
 from __future__ import annotations
@@ -93,7 +93,7 @@ def _has_command_line(pid: int, argv: list[str], arguments: Sequence[str]) -> bo
 
 
 def _was_started_as(pid: int, name: str) -> bool:
-    """Return True if the process's `comm` is this file name, which the kernel truncates to 15 bytes."""
+    """Return True if /proc/<pid>/comm equals the first 15 bytes of `name`."""
     try:
         return Path(f"/proc/{pid}/comm").read_bytes() == os.fsencode(name)[:15] + b"\n"
     except OSError:
@@ -101,10 +101,7 @@ def _was_started_as(pid: int, name: str) -> bool:
 
 
 def _names_same_files(pid: int, arguments: Sequence[str], working_directory: str) -> bool:
-    """Return True if relative paths in `arguments` mean the same files for the process and the resource.
-
-    The process may have a different working directory.
-    """
+    """Return True if relative paths in `arguments` mean the same files for process `pid` as in `working_directory`."""
     directory = f"/proc/{pid}/cwd"
     if _is_same_file(directory, working_directory):
         return True
@@ -114,8 +111,8 @@ def _names_same_files(pid: int, arguments: Sequence[str], working_directory: str
 def _may_be_same_program(pid: int, argv: list[str], program: str) -> bool:
     """Return True if the process may be running `program` with other arguments or a changed title.
 
-    Quorate's own processes and those in containers never match. A resource's program writes a PID from its private PID
-    namespace, and on the host that low number often belongs to such a process.
+    Quorate's own processes and processes in containers never match. A PID file written in a private PID namespace holds
+    a low PID, which on the host often belongs to one of them.
     """
     if any(QUORATE_MODULE_PREFIX in word for word in argv) or not _in_host_namespace(pid):
         return False

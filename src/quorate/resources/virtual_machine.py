@@ -1,11 +1,11 @@
 """The resource type Virtual Machine, which runs a VM with libvirt and QEMU.
 
-A VM must be killed when the node's lease expires. So the VM is created paused, and is resumed only after its process is
-registered with the sentinel, the supervisor process that enforces the lease.
+The node's supervisor process must be able to kill the VM when the node's lease expires. So the VM is created paused,
+and resumes only after its process is registered with the supervisor.
 
 For a live migration, `offline` sends the VM to the next node, where the VM stays paused until `online`. So a VM never
-runs on two nodes. The migrated VM carries the group's fencing token. If the token shows that the group had another
-owner in between, the VM's memory is older than its disks, so the VM is killed and booted afresh.
+runs on two nodes. If the group had another owner in between, the paused VM's memory is older than its disks. `online`
+detects this from the fencing token, and reboots the VM instead.
 """
 
 from __future__ import annotations
@@ -203,7 +203,7 @@ class VirtualMachine(ResourceType):
         await self.terminate()
 
     async def _migrate(self, settings: Settings) -> bool:
-        """Live-migrate the VM. Return False if migration is not configured or fails, so the VM stays here."""
+        """Live-migrate the VM. Return False if migration is not configured or fails."""
         node, domain = self.context.moves_to, settings.domain
         if not node or not settings.migrate_to:
             return False

@@ -117,7 +117,7 @@ def _check_executable(name: str, environment: Mapping[str, str]) -> None:
 
 
 class _Run:
-    """A running subprocess. Its `*_steps` generators yield how long the caller should wait on `events`."""
+    """A running subprocess. Its `*_steps` generators yield timeouts for polling the epoll object `events`."""
 
     def __init__(self, program: ChildProgram, owned: contextlib.ExitStack) -> None:
         self._program, self._limit = program, ""
@@ -217,8 +217,8 @@ async def start_child_program(
 ) -> Process:
     """Start a long-running subprocess that is killed if this process exits. May raise OSError.
 
-    Stop the child with `stop_child_program`. By default, it writes to `output`, or inherits stdout and stderr. A
-    nonzero `line_bytes` connects pipes instead, and is the maximum line length.
+    Stop the child with `stop_child_program`. If `line_bytes` is not 0, the child's standard streams are pipes with that
+    line length limit. Otherwise the child writes to `output`, by default this process's stdout and stderr.
     """
     import asyncio
 

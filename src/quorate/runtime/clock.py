@@ -14,7 +14,7 @@ def boot_time_s() -> float:
 
 
 def set_frozen_time_source(total_s: Callable[[], float]) -> None:
-    """Register a callback that returns the total seconds for which this process has been frozen."""
+    """Register a callback that returns how long this process was frozen while the node had no lease."""
     _frozen_time_source[:] = [total_s]
 
 

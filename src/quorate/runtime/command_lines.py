@@ -1,8 +1,7 @@
 """Command lines that start Quorate's processes.
 
 `python -m` puts the working directory first in `sys.path`, so a user who can write there could make root import a rogue
-module. The options `-P` and `-I` prevent that. A child gets `-I` if its parent has it, as in the Debian package, and
-otherwise `-P`.
+module. To prevent that, each child gets Python's `-P` option, or `-I` if the parent runs in isolated mode.
 """
 
 from __future__ import annotations
@@ -22,5 +21,5 @@ def python_module_argv(name: str, *arguments: str) -> tuple[str, ...]:
 
 
 def start_command_hint(unit: str = "quorate", without_systemd: str = "quorate node run") -> str:
-    """Return the start command to suggest: systemctl in a package installation, or else `without_systemd`."""
+    """Return the command to suggest for starting Quorate. `without_systemd` applies to unpackaged installs."""
     return f"systemctl enable --now {unit}" if sys.flags.isolated else without_systemd

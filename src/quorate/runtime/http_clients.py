@@ -109,7 +109,7 @@ class BlockingHttpClient:
 
 
 def _limit_reading(event: str, details: Mapping[str, Any]) -> None:
-    """Apply the request's deadline to all reads of a new connection. httpx2 times only individual reads."""
+    """Apply the request's deadline to a new connection's reads. httpx2 has only a timeout per read."""
     if event.startswith("connection.") and (connection := details.get("return_value")) is not None:
         unlimited = connection.read
 

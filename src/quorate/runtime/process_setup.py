@@ -1,10 +1,10 @@
 """Set the environment, user, priority and cgroup of child processes (decision 0277).
 
 A child inherits only the environment variables listed here. The Quorate daemon and etcd run at a higher priority than
-resources. The daemon's children drop to normal priority, unless a failover may be waiting for them.
+resources. The daemon's children run at normal priority, except those that a failover depends on.
 
-Priority is set with nice values, so even a busy daemon leaves CPU time for resources. Outside cgroups, Linux divides
-CPU time between sessions first (autogroup). So each process's session gets the same nice value.
+Priorities are nice values, so even a busy daemon leaves CPU time for resources. The nice value is also set on the
+process's autogroup, because Linux divides CPU time between autogroups first.
 
 The node's supervisor process (the sentinel) loads this module, so use only the standard library.
 """
@@ -68,7 +68,7 @@ def resource_environment() -> dict[str, str]:
 
 
 def quorate_environment() -> dict[str, str]:
-    """Return the environment of a process that runs a module of this package."""
+    """Return the environment variables that Quorate's own Python subprocesses inherit."""
     return _inherited(*_FOR_QUORATE)
 
 
@@ -91,8 +91,8 @@ def full_environment() -> dict[str, str]:
 def wrapper_argv(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tuple[str, ...]:
     """Return the wrapper commands to prepend to an argv, to set the program's cgroup, priority and user.
 
-    Wrappers are used because `preexec_fn` can deadlock in a threaded process. If the parent changed the cgroup after
-    the start, the program's first children could escape the change.
+    `preexec_fn` is not used, because it can deadlock in a threaded process. Moving the program to its cgroup after the
+    start would be too late: it may already have forked.
     """
     prefix: tuple[str, ...] = ()
     nice = 0 if is_urgent else max(0, -os.getpriority(os.PRIO_PROCESS, 0))
@@ -121,7 +121,7 @@ def lower_priority(nice: int) -> None:
 
 
 def can_raise_priority() -> bool:
-    """Return True if this process may raise priorities. The check itself raises the priority of this process."""
+    """Try to raise this process's priority, and return True if that is permitted."""
     try:
         os.setpriority(os.PRIO_PROCESS, 0, DAEMON_NICE)
     except PermissionError:

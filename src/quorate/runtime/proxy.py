@@ -1,6 +1,6 @@
 """The HTTP proxy for requests that leave the cluster: `proxy` and `no_proxy` in node.toml (decision 0277).
 
-The daemon receives both settings in QUORATE_PROXY_* environment variables, which no library reads by accident.
+The daemon gets both settings as QUORATE_PROXY_* environment variables, so that no library uses the proxy by accident.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ ALWAYS_BYPASSED_HOSTS: Final = (
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Proxy:
-    """A proxy, whose URL can have a password. An empty URL means that all connections are direct."""
+    """The settings of an HTTP proxy. The URL may contain a password, and is empty if no proxy is used."""
 
     url: str = ""
     bypass: str = ""

@@ -28,7 +28,7 @@ async def probe_tcp(host: str, port: int) -> None:
 
 
 def failure_reason(error: BaseException) -> str:
-    """Return why a check failed. Prefer the underlying OSError, which libraries wrap in their own exceptions."""
+    """Describe a probe's exception. If it wraps an OSError, describe the OSError instead."""
     cause: BaseException | None = error
     while cause is not None:
         if isinstance(cause, OSError) and type(cause).__module__ == "builtins" and cause.errno:

@@ -28,7 +28,7 @@ class ThreadCancelled(BaseException):
 
 
 class ThreadLimiter:
-    """Limits how many threads run concurrently. Each thread also needs a slot in `parent`, if that is given."""
+    """Limits the number of concurrent threads. The limit of an optional `parent` limiter also applies."""
 
     def __init__(self, threads: int, *, parent: ThreadLimiter | None = None) -> None:
         self._slots = asyncio.Semaphore(threads)
@@ -50,7 +50,7 @@ cpu_time_callback: Final = ContextVar[Callable[[float], None] | None]("CPU accou
 
 @types.coroutine
 def with_cpu_accounting(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Generator[Any, None, T]:
-    """Await `work`. Each time it suspends or ends, call `charge` with the CPU seconds used since it resumed."""
+    """Await `work`, and call `charge` with the CPU seconds that each step between two awaits has used."""
     step: Callable[[], object] = partial(work.send, None)
     while True:
         began_s = time.thread_time()
@@ -69,7 +69,7 @@ def with_cpu_accounting(work: Coroutine[Any, Any, T], charge: Callable[[float], 
 
 @contextlib.contextmanager
 def use_thread_limiter(pool: ThreadLimiter | None) -> Iterator[None]:
-    """Limit the threads of the current task, and of tasks started in this block, with `pool`."""
+    """Apply the limiter `pool` to the current task, and to tasks started in this `with` block."""
     previous = _pool.set(pool)
     try:
         yield

@@ -26,7 +26,7 @@ class NewAlertReceiver(Value, frozen=True, kw_only=True):
 
 
 class AlertReceiverChange(Value, frozen=True, kw_only=True):
-    """The request to change an alert receiver. Null leaves a field unchanged, but in `secrets` deletes the entry."""
+    """The request to change an alert receiver. A null field stays unchanged; a null secret is deleted."""
 
     mode: AlertMode | None = None
     target: str | None = None

@@ -1,4 +1,4 @@
-"""API types for modifying the cluster: the common response, batches, renames and long-running operations."""
+"""API types for modifying the cluster: change responses, batches, renames and long-running operations."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ class BatchRequest(Value, frozen=True, kw_only=True):
 
 
 class PropertyChange(Value, frozen=True, kw_only=True):
-    """The request to atomically set properties that all objects of a kind have.
+    """The request to atomically set the standard properties of an object, such as a group's priority.
 
     A property can be given by its Quorate name or its Windows Server Failover Clustering (WSFC) name. Null resets a
     property to its default.

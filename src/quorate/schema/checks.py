@@ -47,7 +47,7 @@ class CheckChange(Value, frozen=True, kw_only=True):
 
 
 class NodeCheckResult(Value, frozen=True, kw_only=True):
-    """The result of a check on one node. *unknown*: the node is down, or has no result yet."""
+    """The result of a check on one node. The result is `unknown` if the node is down or has not reported."""
 
     node: str
     state: CheckDisplayState

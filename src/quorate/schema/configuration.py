@@ -1,6 +1,6 @@
 """The structure of a cluster configuration file (decision 0191).
 
-`wire.configuration_file` reads and writes the YAML, where an object's settings are inlined among its other fields.
+`wire.configuration_file` converts these classes to and from YAML.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class GroupSetEntry(Value, frozen=True, kw_only=True):
 
 
 class FenceDeviceEntry(Value, frozen=True, kw_only=True):
-    """A fence device in a configuration file. `plugs` maps each node name to its outlet or name on the device."""
+    """A fence device in a configuration file. `plugs` maps each node to its outlet or ID on the device."""
 
     agent: str
     plugs: dict[str, str] = {}
@@ -86,7 +86,7 @@ class AlertReceiverEntry(Value, frozen=True, kw_only=True):
 class Configuration(Value, frozen=True, kw_only=True):
     """The content of a configuration file, with objects keyed by name.
 
-    Settings of the cluster, of nodes and of networks that are not in the file stay unchanged.
+    Applying the file does not change cluster, node or network settings that the file omits.
     """
 
     managed_by: str = ""

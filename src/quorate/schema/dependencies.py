@@ -8,13 +8,13 @@ from quorate.model.resources.workload import DisplayResourceState
 
 
 class DependencyRequest(Value, frozen=True, kw_only=True):
-    """The request to add or remove a dependency of a resource on the resource `on`."""
+    """The request to add or remove a resource's dependency. `on` names the resource that it depends on."""
 
     on: str
 
 
 class DependencyResponse(Value, frozen=True, kw_only=True):
-    """Whether `resource` could be made to depend on the resource `on`, and if not, the reasons."""
+    """Whether a proposed dependency between two resources is allowed, and if not, why."""
 
     resource: str
     on: str

@@ -20,7 +20,7 @@ class Event(Value, frozen=True, kw_only=True):
 
 
 class StoreChange(Value, frozen=True, kw_only=True):
-    """A notification that the cluster database has changed up to a revision, and which groups are affected."""
+    """A notification that the cluster database has changed, with the new revision and the affected groups."""
 
     generation: int
     revision: int

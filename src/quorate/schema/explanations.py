@@ -19,7 +19,7 @@ class CandidateNodeView(Value, frozen=True, kw_only=True):
 
 
 class GroupExplanation(Value, frozen=True, kw_only=True):
-    """Explains a group's placement, why the group is not running (if so), and suggested fixes."""
+    """Explains a group's placement and any reason why the group is not running, and suggests fixes."""
 
     as_of: Freshness
     group: str

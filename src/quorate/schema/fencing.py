@@ -10,7 +10,7 @@ from quorate.schema.objects import Freshness
 class NewFenceDevice(Value, frozen=True, kw_only=True):
     """The request to create a fence device.
 
-    `plugs` maps the name of each node to the name that the fence device uses for this node.
+    `plugs` maps each node name to the node's outlet or ID on the device.
     """
 
     name: str
@@ -29,7 +29,7 @@ class NewFenceDevice(Value, frozen=True, kw_only=True):
 class FenceDeviceChange(Value, frozen=True, kw_only=True):
     """The request to change a fence device. Omitted fields stay unchanged.
 
-    Null removes a fence agent parameter. `plugs` replaces the whole mapping from nodes to their names on the device.
+    A null value deletes a fence agent parameter. `plugs` replaces the whole mapping from nodes to outlets.
     """
 
     parameters: dict[str, str | None] = {}
@@ -76,7 +76,7 @@ class FenceDeviceView(Value, frozen=True, kw_only=True):
 
 
 class FenceDeviceList(Value, frozen=True, kw_only=True):
-    """Lists all fence devices. `without` names the nodes that no fence device can fence."""
+    """Lists all fence devices, and the nodes that none of them can fence."""
 
     as_of: Freshness
     devices: tuple[FenceDeviceView, ...]
@@ -96,7 +96,7 @@ class FenceCheck(Value, frozen=True, kw_only=True):
 
 
 class FenceTestResult(Value, frozen=True, kw_only=True):
-    """The result of testing a fence device. The node `answered_by` ran the test."""
+    """The result of testing a fence device. `answered_by` names the node that ran the test."""
 
     device: str
     answered_by: str

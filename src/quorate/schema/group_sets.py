@@ -32,7 +32,7 @@ class GroupSetRequest(Value, frozen=True, kw_only=True):
 
 
 class GroupSetView(Value, frozen=True, kw_only=True):
-    """The settings of a set of groups, and whether the set is ready, which lets dependent groups start."""
+    """The settings and readiness of a group set. Groups that depend on the set start once it is ready."""
 
     id: str
     name: str

@@ -15,7 +15,7 @@ class ReceivedHeartbeat(Value, frozen=True, kw_only=True):
 
 
 class HeartbeatPathView(Value, frozen=True, kw_only=True):
-    """Heartbeat statistics for one direction: what the node `hearer` receives from `sender` on `network`."""
+    """Statistics of the heartbeats that one node receives from another node on one network."""
 
     network: str
     hearer: str

@@ -27,7 +27,7 @@ class ResumeRequest(Value, frozen=True, kw_only=True):
 class ConfirmPowerOffRequest(Value, frozen=True, kw_only=True):
     """The request to confirm that a node is powered off.
 
-    `name` repeats the name of the node, so that nobody confirms the wrong node.
+    The caller must repeat the node's name in `name`, as a safeguard against confirming the wrong node.
     """
 
     name: str

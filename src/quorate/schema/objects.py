@@ -101,9 +101,9 @@ class NodeView(Value, frozen=True, kw_only=True):
 
 
 class ReasonView(Value, frozen=True, kw_only=True):
-    """A machine-readable reason, so that a program can link to its objects or write its own sentence.
+    """A reason in machine-readable form: a message code and its parameters.
 
-    `docs/reference/messages.md` lists the codes with their sentences, which contain the node, `subject` and `detail`.
+    `docs/reference/messages.md` lists the codes and their message templates.
     """
 
     code: str
@@ -116,10 +116,7 @@ class ReasonView(Value, frozen=True, kw_only=True):
 
 
 class FailureCounts(Value, frozen=True, kw_only=True):
-    """The number of failures of a resource or group since the counters were last cleared.
-
-    `clusctl-resource-get-failure-info.md` describes the counts.
-    """
+    """The number of failures of a resource or group since the counters were last cleared."""
 
     this_node: int = 0
     """The number of failures on the node that owns the resource now."""
@@ -185,7 +182,8 @@ class ResourceView(Value, frozen=True, kw_only=True):
 class ReplicaView(Value, frozen=True, kw_only=True):
     """The replica of a database or disk on one node.
 
-    While a primary is being chosen, `role` is `answered` if the replica has reported its position, or else `silent`.
+    While the cluster chooses a primary, `role` is `answered` if the replica has reported its replication position, and
+    `silent` if not.
     """
 
     node: str
@@ -221,7 +219,7 @@ class CloneInstanceView(Value, frozen=True, kw_only=True):
 
 
 class ClonedGroupView(Value, frozen=True, kw_only=True):
-    """The instances of a cloned group. `GET /v1/groups/GROUP@NODE` shows one of them as a group."""
+    """The per-node instances of a cloned group. `GET /v1/groups/GROUP@NODE` shows a single instance."""
 
     place: str
     """Where the group runs, as text: `2 of 3 nodes`."""

@@ -12,7 +12,7 @@ from quorate.schema.objects import Freshness, ReasonView
 class PredictedStepView(Value, frozen=True, kw_only=True):
     """One predicted step for a group in a dry run.
 
-    `what` is a placement decision (place, move, hold, stay), or a stop or start of resources on the node `target`.
+    `what` names the step: a placement decision such as `move`, or a start or stop of resources on the node `target`.
     """
 
     group: str

@@ -21,7 +21,7 @@ class ProbeTarget(Value, frozen=True, kw_only=True):
 
 
 class ProbePlan(Value, frozen=True, kw_only=True):
-    """Tells a machine which other machines to probe for `quorate validate`. Existing nodes skip each other."""
+    """Tells a machine which other machines to probe for `quorate validate`."""
 
     own: int
     """The index in `machines` of the machine that receives this plan."""
@@ -74,7 +74,7 @@ class JoinValidationRequest(Value, frozen=True, kw_only=True):
 
 
 class JoinValidationResponse(Value, frozen=True, kw_only=True):
-    """Why the cluster would refuse each joining machine, if at all, and the results of the network probes."""
+    """The result of validating machines before a join: reasons for refusal, and network probe results."""
 
     refusals: dict[str, tuple[Problem, ...]]
     """For each machine: everything that would prevent it from joining."""

@@ -54,7 +54,7 @@ class PropertyList(Value, frozen=True, kw_only=True):
 class ObjectPropertiesRequest(Value, frozen=True, kw_only=True):
     """The properties that the caller wants to set on one object.
 
-    `name` is empty for the cluster. For a resource, `properties` can contain common and private properties together.
+    `name` is empty for the cluster. For a resource, `properties` can mix common and type-specific properties.
     """
 
     kind: str

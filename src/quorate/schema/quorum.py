@@ -73,9 +73,9 @@ class QuorumView(Value, frozen=True, kw_only=True):
 
 
 class QuorumWhatIfResponse(Value, frozen=True, kw_only=True):
-    """Whether the cluster would keep its quorum without certain voters (QU-15).
+    """Whether the cluster would keep its quorum without certain voters.
 
-    `answer` is 0 if it would keep the quorum, and 1 if it would lose it.
+    `answer` is 0 if the cluster would keep its quorum, and 1 if not.
     """
 
     without: tuple[str, ...]

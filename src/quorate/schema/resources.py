@@ -1,4 +1,4 @@
-"""API requests for resources, and responses for their checkpoints and job runs."""
+"""API requests for resources, and responses for checkpoints (replicated files) and scheduled job runs."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ class NewCheckpoint(Value, frozen=True, kw_only=True):
 
 
 class CheckpointView(Value, frozen=True, kw_only=True):
-    """Shows a checkpoint, and when and where its files were last saved."""
+    """Shows a checkpoint, a file or directory that follows its resource, and when and where it was saved."""
 
     path: str
     secret: bool
@@ -100,7 +100,7 @@ class CheckpointView(Value, frozen=True, kw_only=True):
 
 
 class CheckpointList(Value, frozen=True, kw_only=True):
-    """Lists all checkpoints of a resource."""
+    """Lists a resource's checkpoints: the files and directories that are replicated to its next owner."""
 
     resource: str
     checkpoints: tuple[CheckpointView, ...]

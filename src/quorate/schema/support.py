@@ -25,7 +25,7 @@ class MachineDescription(Value, frozen=True, kw_only=True):
 
 
 class LogRequest(Value, frozen=True, kw_only=True):
-    """The request for the chunk of a log that ends at `end`: a byte offset, or a time for the journal."""
+    """The request for a chunk of a log. `end` is a byte offset, or a timestamp for the systemd journal."""
 
     name: str
     end: int

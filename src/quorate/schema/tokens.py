@@ -21,7 +21,7 @@ class TokenRequest(Value, frozen=True, kw_only=True):
 
 
 class NewTokenResponse(Value, frozen=True, kw_only=True):
-    """A new join token. The cluster does not store the token's secret, so cannot show it again."""
+    """A new join token. It can be shown only once, because the cluster does not store its secret."""
 
     token: str
     expires_at: str

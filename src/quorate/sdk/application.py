@@ -44,7 +44,7 @@ class Cluster:
     def ready(self, text: str = "") -> None:
         """Report that the program is ready.
 
-        With the property `wait_for_ready`, the resource is online only after this.
+        If the property `wait_for_ready` is set, the resource counts as online only after this call.
         """
         self._request("PUT", "ready", text.encode())
 
@@ -90,7 +90,7 @@ class Cluster:
 
     @contextlib.contextmanager
     def lock(self, name: str) -> Iterator[None]:
-        """Acquire a group-wide lock for this resource, and hold it for the `with` block. Blocks until it is free.
+        """Acquire a group-wide lock, waiting if necessary, and hold it for the `with` block.
 
         The lock excludes other resources of the group, but not other threads or processes of the same resource.
         """

@@ -48,10 +48,9 @@ class Program:
     """A program that a resource runs, and how to start it.
 
     `environment` is added to a minimal clean environment: PATH, LANG, the user's HOME, QUORATE_TOKEN, QUORATE_RESOURCE,
-    QUORATE_RESOURCE_NAME, QUORATE_NODE and QUORATE_SOCKET. `user` is the user name to run as. If it is empty, the
-    program runs as the resource host's user, root. If `log_path` is empty, output goes to the cluster log. `ends_with`
-    says whether the program has exited when its main process exits, or only when its last process does. Programs that
-    daemonize need `last_process`.
+    QUORATE_RESOURCE_NAME, QUORATE_NODE and QUORATE_SOCKET. `user` is the user name to run as, or empty for root. If
+    `log_path` is empty, output goes to the cluster log. `ends_with` selects when the program counts as exited: with its
+    main process, or with its last process. Programs that daemonize need `last_process`.
     """
 
     arguments: tuple[str, ...]
@@ -215,11 +214,11 @@ class Processes(Protocol):
     """Starts the programs of one resource."""
 
     async def hold(self, pid: int, on_end: Callable[[], None]) -> HeldProcess:
-        """Have a process killed when the node's lease expires. Use this if a system daemon started it.
+        """Arrange for a process that a system daemon started to be killed when the node's lease expires.
 
         The process's children are not killed. `on_end` is called in the event loop when the process exits. Raise
-        HoldRefused if there is no such process, or if the node may not run it now. In the latter case, kill the
-        process.
+        HoldRefused if there is no such process, or if the node may not run it now. In the latter case, the caller must
+        kill the process.
         """
         ...
 
@@ -282,9 +281,9 @@ class Addresses(Protocol):
     async def add(self, address: ServiceAddress, on_loss: Callable[[str], None], wait_ms: int = SHORT_FAULT_MS) -> None:
         """Add a virtual IP to its interface, with a lifetime that is renewed while the node's lease is valid.
 
-        If the link goes down or the address is removed, the resource host re-adds and announces it as soon as possible.
-        Meanwhile, `present` and `link_up` stay True. If that takes longer than `wait_ms`, `on_loss` is called in the
-        event loop with a reason. Raise HoldRefused if `protect` was not called first.
+        If the link goes down or the address is removed, Quorate re-adds and announces the address as soon as possible.
+        Meanwhile, `present` and `link_up` stay True. If the outage exceeds `wait_ms`, `on_loss` is called in the event
+        loop with a reason. Raise HoldRefused if `protect` was not called first.
         """
         ...
 
@@ -301,7 +300,7 @@ class Addresses(Protocol):
         ...
 
     def is_on_node(self, address: str) -> bool:
-        """Return True if any interface of this node has this IP address, also for another resource."""
+        """Return True if any interface of this node has this IP address, no matter who added it."""
         ...
 
     def link_up(self, address: ServiceAddress) -> bool:

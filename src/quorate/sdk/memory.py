@@ -47,9 +47,9 @@ def fake_init_script(action: str, running: bool) -> tuple[int, bool]:
 class World:
     """The simulated state of a node, for testing a resource type.
 
-    `programs` and `addresses` are what the resource has on the node. `answering` maps an address to the MAC address of
-    another machine that has it. If `stalls` is true, every facility hangs after it has started something, so that a
-    test can cancel the call at that point.
+    `programs` and `addresses` list the resource's running programs and virtual IPs. `answering` simulates address
+    conflicts: it maps an IP address to another machine's MAC address. If `stalls` is true, each fake API call hangs
+    after it has started something, so that a test can cancel the call at that point.
     """
 
     programs: tuple[tuple[str, ...], ...] = ()

@@ -35,7 +35,7 @@ class Mounts(Protocol):
     """Mounts the file systems of one resource."""
 
     async def find(self, name: str) -> str:
-        """Resolve `name` (a device, a symlink, `UUID=…` or `LABEL=…`) to the `device` for the other methods.
+        """Resolve a device path, symlink, `UUID=…` or `LABEL=…` to the device that the other methods take.
 
         Keep the result until the file system is released, because the name may later resolve to another disk. Raise
         DeviceMissing.
@@ -97,7 +97,7 @@ class Mounts(Protocol):
         ...
 
     async def hold_replicated_disk(self, minor: int) -> None:
-        """Have a DRBD device disconnected when the lease expires. Call this before setup. May raise HoldRefused."""
+        """Tie a DRBD device to the node's lease before setting the device up. May raise HoldRefused."""
         ...
 
     async def end_replicated_disk(self, minor: int) -> None:

@@ -1,8 +1,8 @@
 """Stops a process that the cluster did not start, such as a program that was started by hand.
 
-Built-in resource types signal such processes only through this module. The PID comes from an untrusted file. So first
-open a pidfd, then verify the process, and then stop it. That way, a signal cannot hit a later process that reuses the
-PID.
+Built-in resource types signal such processes only through this module. The PID comes from an untrusted file. So callers
+first open a pidfd, then verify the process, and then stop it. The pidfd keeps a signal from hitting a later process
+with the same PID.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class OutsideProcess:
         os.close(self._pidfd)
 
     async def end(self, stop_signal: signal.Signals, grace_s: float) -> None:
-        """Send `stop_signal` to the process, and kill it after the grace period.
+        """Send `stop_signal` to the process, and kill it if it still runs after `grace_s` seconds.
 
         Raise ResourceFailed if the process cannot be killed.
         """

@@ -66,7 +66,7 @@ class ReplicaPosition(msgspec.Struct, frozen=True):
 
 
 class Adoption(msgspec.Struct, frozen=True):
-    """An administrator's decision to make the data on this node authoritative, replacing that of all replicas."""
+    """An administrator's decision to overwrite all other replicas with the data on this node."""
 
     number: int
     """A sequence number that increases with each adoption."""
@@ -79,24 +79,23 @@ class Adoption(msgspec.Struct, frozen=True):
 
 
 class MembersDoNotFollow(ResourceFailed):
-    """Raised by `online` if the new primary works, but too few of its synchronous standbys follow it.
+    """Raised by `online` if the new primary works, but too few synchronous standbys replicate from it.
 
-    A standby may need a rebuild, but is never rebuilt while it counts as synchronous. So the cluster records that only
-    the primary is in sync, and calls `online` again without synchronous standbys.
+    The cluster then marks the standbys as out of sync, and calls `online` again without synchronous standbys. This step
+    lets the cluster rebuild them, because it never rebuilds a synchronous standby.
     """
 
 
 class ReplicatedType(ResourceType):
     """The base class of resource types with one primary, and with standbys on other nodes.
 
-    `online` promotes this node's replica. After the primary's processes crash, `online` restarts them as primary. It
-    returns only when the settings in `promotion` are in effect. If `promotion.copies` is not 0, clients must not see
-    changes from earlier generations until enough members also have a change from the new one. Otherwise such a change
-    could still be lost after a client has seen it. If the members do not follow within a few seconds, `online` raises
-    `MembersDoNotFollow`.
+    `online` promotes this node's replica, or restarts a crashed primary. It returns only when the settings in
+    `promotion` are in effect. With synchronous replication, clients must not see an earlier primary's changes until
+    `promotion.copies` standbys have a change from the new primary. Otherwise a change could be lost after a client has
+    seen it. If the standbys do not follow within a few seconds, `online` raises `MembersDoNotFollow`.
 
-    `offline` stops the primary cleanly, after its followers have received everything. `terminate` kills all processes
-    of the replica immediately, even if it is a standby.
+    `offline` stops the primary cleanly, after its standbys have received everything. `terminate` kills all processes of
+    the replica immediately, even if it is a standby.
     """
 
     promotion: Promotion | None = None
@@ -113,8 +112,8 @@ class ReplicatedType(ResourceType):
     async def adopt_data(self, adoption: Adoption) -> tuple[str, int]:
         """Import existing data as this node's replica, and leave the replica disconnected from any primary.
 
-        Return the data set's identity, and the highest promotion generation in the data or its archive. After a crash,
-        this method is called again with the same `adoption.number`.
+        Return the data set's identity, and the highest `Promotion.generation` recorded in the data or its log archive.
+        After a crash, the cluster calls this method again with the same `adoption.number`.
         """
         raise ResourceFailed(f"this type cannot adopt the data in {adoption.folder or 'its directory'}")
 
@@ -168,18 +167,18 @@ class ReplicatedType(ResourceType):
 
     @abstractmethod
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
-        """Configure synchronous replication: the primary acknowledges a change once `copies` of `members` have it.
+        """Make the primary acknowledge each change only after `copies` standbys among `members` have it.
 
-        If `copies` is 0, replication is asynchronous. If it exceeds the number of members, all changes wait. Return
-        once the setting is in effect, so that no later change is acknowledged under an earlier setting. Return the
-        position at that moment. Do not wait for the members to catch up.
+        If `copies` is 0, replication is asynchronous. If `copies` exceeds the number of members, all changes wait.
+        Return the primary's position as soon as the setting applies to all later acknowledgements. Do not wait for the
+        members to catch up.
         """
 
     @abstractmethod
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
-        """Return the nodes that follow this primary and have caught up, each with the position it has on disk.
+        """Return the standbys that have caught up with this primary, as {node name: position on disk}.
 
-        The positions have the form of `ReplicaPosition.order`. The host calls this only on the primary.
+        The positions have the form of `ReplicaPosition.order`. The cluster calls this only on the primary.
         """
 
     def must_start_alone(self) -> bool:
@@ -191,15 +190,15 @@ class ReplicatedType(ResourceType):
         return False
 
     def problem(self) -> str:
-        """Return a problem that the administrator should know about, or "". Use only cached results of earlier calls.
+        """Return a problem that the administrator should know about, or "". Use only cached results.
 
-        Examples are why the replica's position is unknown, or a setting with which the primary can lose changes. The
-        host polls every second. A problem that lasts a few seconds appears in the cluster status.
+        Examples are an unreadable position, or a setting with which the primary can lose changes. The cluster calls
+        this method every second, and shows a problem in its status if the problem lasts a few seconds.
         """
         return ""
 
     def details(self) -> ReplicaDetails:
-        """Return this replica's lag, rebuild progress, and the settings that wait for a restart.
+        """Return this replica's lag, rebuild progress, and the settings that take effect only after a restart.
 
         Do no I/O: use only the results of earlier calls. This method is polled every second, also during `rebuild`.
         """

@@ -180,7 +180,7 @@ class Context(Protocol):
         ...
 
     async def wait_until_finished(self, limit_ms: int) -> None:
-        """Notify the resource's programs that it is about to stop, and give them time to finish.
+        """Notify the resource's programs that the resource is about to stop, and give them time to finish.
 
         Return when a program reports that it has finished (`PUT /v1/finished`), or after `limit_ms`. Return immediately
         if no program has subscribed to the notification (`GET /v1/stopping`).
@@ -220,14 +220,14 @@ class Context(Protocol):
         ...
 
     def clear_failure(self) -> None:
-        """Report recovery from an *embedded* failure: a partial failure during which the resource stays online.
+        """Report recovery from a partial (*embedded*) failure, during which the resource stayed online.
 
         Do nothing if no such failure was reported.
         """
         ...
 
     def report_found(self, what: str) -> None:
-        """Report that part of the resource is already running, although this object did not start it.
+        """Report that part of the resource was already running before this `ResourceType` instance started it.
 
         The report appears in the resource's status and as an event.
         """

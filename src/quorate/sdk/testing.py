@@ -114,7 +114,7 @@ async def run_calls(
 
 
 async def check_conformance(kind: type[ResourceType], properties: Mapping[str, PropertyValue]) -> None:
-    """Run every conformance check for a resource type. Raise ConformanceFailure if checks fail (`run_checks`)."""
+    """Run every conformance check for a resource type. Raise ConformanceFailure if any check fails."""
     faults = [f"{check.rule}: {check.fault}" for check in await run_checks(kind, properties) if check.fault]
     if faults:
         raise ConformanceFailure("\n".join(faults))

@@ -1,7 +1,7 @@
 """The API with which a resource type runs systemd units.
 
-The cluster takes control of a unit before the resource comes online (decision 0162). The unit is registered with the
-sentinel, the node's supervisor process, which stops the unit when the node's lease expires.
+The cluster takes control of a unit before the resource comes online (decision 0162). If the node's lease expires, the
+node's supervisor process stops the unit.
 """
 
 from __future__ import annotations

@@ -181,7 +181,7 @@ class Console:
         await self._live.stop()
 
     def _page(self, page: Page, *, changes: bool = False) -> Callable[[Request], Awaitable[Response]]:
-        """Wrap a page handler in a session check, and also in a CSRF check if `changes` is set."""
+        """Wrap a page handler in a session check. If `changes` is True, add a CSRF check."""
 
         async def endpoint(request: Request) -> Response:
             session = session_token(request)

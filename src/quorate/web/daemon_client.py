@@ -1,6 +1,6 @@
 """The web console's client for the local Quorate daemon. Each request carries a user's session token.
 
-The `client` package is not used, because it has one identity per connection and retries requests on other nodes.
+The `client` package does not fit here: it serves only one user per connection, and retries requests on other nodes.
 """
 
 from __future__ import annotations
@@ -97,7 +97,7 @@ class DaemonClient:
         return decode(response, NewTokenResponse, "response")
 
     async def changes(self, session: str) -> AsyncIterator[StoreChange | None]:
-        """Yield None once connected, then an event for each change in the cluster database. May raise RequestFailed."""
+        """Yield None once connected, then each change in the cluster database. May raise RequestFailed."""
         headers = {"authorization": f"Bearer {session}"}
         url = f"{DAEMON_URL}/v1/events?changes=true"
         request = HttpRequest(

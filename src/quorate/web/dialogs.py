@@ -85,7 +85,7 @@ class DialogHandler:
     async def _preview(self, session: str, dialog: Dialog, query: Mapping[str, str]) -> ChangeResponse:
         """Return the preview of the change. Raises RequestFailed with all validation errors.
 
-        If the user's `reason` is too long, the daemon checks nothing else. So retry without it to get the other errors.
+        An overlong `reason` field hides all other errors, so in that case repeat the request without the field.
         """
         send = functools.partial(self._daemon.change, session, dialog.method, dialog.path, dialog.body, preview="true")
         try:

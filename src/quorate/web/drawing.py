@@ -16,7 +16,7 @@ def _aria_attributes(label: str) -> Markup:
 
 
 def state_icon(name: str, label: str = "") -> Markup:
-    """Return the icon for a state. `label` is its accessible label, if no text is next to it."""
+    """Return the icon for a state. `label` is the text for screen readers."""
     return Markup('<svg class="m m-{}" {}><use href="#m-{}"/></svg>').format(name, _aria_attributes(label), name)
 
 
@@ -32,9 +32,9 @@ def icon(name: str) -> Markup:
 
 
 def voter_dots(up: int, total: int, needed: int, label: str = "", *, radius: float = 3.5, gap: float = 3) -> Markup:
-    """Draw one dot per quorum voter, with a line after the `needed` dots that make a majority.
+    """Draw one dot per quorum voter, with a divider after the `needed` dots that make a majority.
 
-    Voters that are up come first and are filled. So the filled dots after the line show how many voters may still fail.
+    `up` is the number of working voters. Their dots are filled and come first.
     """
     step, notch, height = 2 * radius + gap, 2 * gap + 1.5, 2 * radius + 6
     parts, x = Markup(), radius + 0.75
@@ -54,7 +54,7 @@ def voter_dots(up: int, total: int, needed: int, label: str = "", *, radius: flo
 
 
 def phase_bar(phases: Sequence[tuple[str, float, float]], whole: float) -> Markup:
-    """Draw a timeline bar from phases (name, start, end). The bar's full width stands for the duration `whole`."""
+    """Draw a timeline bar from (name, start, end) tuples. `whole` is the duration of the entire bar."""
     parts = Markup()
     for name, start, end in phases:
         x, width = 100 * start / whole, 100 * (end - start) / whole

@@ -1,7 +1,7 @@
 """Notifies open browser pages that something in the cluster has changed.
 
-All pages share one event stream from the daemon, to limit the daemon's load. A notification carries no data: each page
-reloads its content with its own user's permissions.
+All pages share one event stream from the daemon, to limit the daemon's load. A notification carries no data. Each page
+reloads its content, so that the viewer's own permissions apply.
 """
 
 from __future__ import annotations

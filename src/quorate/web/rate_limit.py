@@ -1,7 +1,7 @@
 """Rate-limits the console's API requests, so that each endpoint uses only a small part of the daemon's time.
 
-In a large cluster, one request can take half a second. If such a cluster changes constantly, the limit makes pages lag
-by a few seconds. Occasional changes appear immediately.
+In a large cluster, one request can take half a second. If the cluster changes constantly, the rate limit delays page
+updates by a few seconds. Occasional changes appear immediately.
 """
 
 from __future__ import annotations

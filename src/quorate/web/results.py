@@ -35,7 +35,7 @@ class OperationResult(LocalValue):
 
 
 class FlashMessageStore:
-    """Stores each session's flash message. Calls `changed` when a pending operation's outcome arrives."""
+    """Stores each session's flash message. Runs the callback `changed` when a pending operation finishes."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self._changed = changed
@@ -54,7 +54,7 @@ class FlashMessageStore:
         return result if until_s > time.monotonic() else None
 
     def follow(self, session: str, result: OperationResult, end: Awaitable[ChangeResponse]) -> None:
-        """Store the flash message of a pending operation. Await `end` in the background, then update the message."""
+        """Store a pending operation's flash message, and update it when the awaitable `end` completes."""
         self.record(session, result)
 
         async def wait() -> None:

@@ -55,7 +55,7 @@ class StatusCache:
         return 0.0
 
     async def read(self, session: str, me: WhoAmI) -> ClusterStatus:
-        """Return the status, refreshed if `me` (`/v1/me`) shows a newer etcd revision. May raise RequestFailed."""
+        """Return the cluster status, refreshed if the cluster database has changed. May raise RequestFailed."""
         if self._status is not None and self._can_update_partially(store_position(me)):
             if self._updating is None or self._updating.done():
                 self._updating = start_task(

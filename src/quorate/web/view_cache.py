@@ -37,7 +37,7 @@ class _CacheEntry(MutableState):
 
 
 class ViewCache:
-    """A cache of API responses, shared by all pages. `renewed` is called when pages should reload."""
+    """A cache of API responses for all pages. It runs the callback `renewed` when pages should reload."""
 
     def __init__(self, daemon: DaemonClient, budgets: EndpointRateLimiter, renewed: Callable[[], None]) -> None:
         self._daemon, self._budgets, self._renewed = daemon, budgets, renewed
@@ -46,9 +46,9 @@ class ViewCache:
         self._timers: dict[ViewKey, asyncio.TimerHandle] = {}
 
     async def read(self, session: str, me: WhoAmI, path: str, kind: type[V], /, **query: str) -> V:
-        """Return an API response. Use the cached one if it is up to date, or if the rate limit forbids a request.
+        """Return an API response, from the cache if that is current or if the rate limit forbids a request.
 
-        `me`, the response of `/v1/me`, tells the current revision of the cluster database. May raise RequestFailed.
+        `me` supplies the current revision of the cluster database. May raise RequestFailed.
         """
         key = _key(path, query)
         entry = self._entries.get(key)
@@ -143,7 +143,7 @@ def _is_current(entry: _CacheEntry, me: WhoAmI) -> bool:
 
 
 def store_position(me: WhoAmI) -> tuple[int, int]:
-    """Return the cluster database's generation and revision from a `/v1/me` response."""
+    """Return the version of the cluster database, as (generation, revision), from a `/v1/me` response."""
     return (me.as_of.generation, me.as_of.revision) if me.as_of is not None else (0, 0)
 
 

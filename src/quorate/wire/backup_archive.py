@@ -1,10 +1,10 @@
 """Read and write a backup of the cluster database as a tar archive of three files.
 
-The files are, in order: `manifest.json` (metadata, and the SHA-256 of the next file), `entries.jsonl` (one etcd key per
-line, with its value in base64), and `COMPLETE` (the SHA-256 of the manifest).
+`manifest.json` has metadata and the SHA-256 of `entries.jsonl`, which has one etcd key and base64 value per line. The
+last file, `COMPLETE`, has the SHA-256 of the manifest.
 
-The whole archive is verified before any content is returned (DB-07). Only this exact layout is accepted, because
-`tarfile` would expand sparse files, which can be far larger than the archive.
+The reader verifies the whole archive before returning any content. It accepts only this exact layout, because `tarfile`
+would expand sparse files, which can be far larger than the archive.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def serialize_entries(entries: tuple[BackupEntry, ...]) -> bytes:
 
 
 def write_archive(manifest: BackupManifest, lines: bytes) -> bytes:
-    """Return a backup archive as bytes. `manifest` must have the size and checksum of the entries in `lines`."""
+    """Return a backup archive as bytes. `manifest` must state the size and checksum of `lines`."""
     described = encode(manifest) + b"\n"
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.PAX_FORMAT) as archive:
@@ -55,7 +55,7 @@ def write_archive(manifest: BackupManifest, lines: bytes) -> bytes:
 
 
 def read_archive(data: bytes, where: str) -> Backup:
-    """Parse and verify a backup archive. Raises CorruptData, whose message calls the archive `where`."""
+    """Parse and verify a backup archive. May raise CorruptData. `where` names the archive in errors."""
     files = _files(data, where)
     mark = files.get(END_MARKER_FILE)
     if mark is None:

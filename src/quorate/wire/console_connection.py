@@ -1,6 +1,6 @@
 """Pass a browser's IP address from the daemon, which proxies the connection, to the web console.
 
-The daemon encodes the address in the abstract name of its Unix socket. The console reads the name with getpeername(2).
+The daemon binds its Unix socket to an abstract name that contains the address. The console calls getpeername(2).
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ _START: Final = "\0quorate-browser/"
 
 
 def browser_socket_name(address: str, port: int, number: int) -> str:
-    """Return the socket name for a connection from this browser address. `number` makes it unique."""
+    """Return the name of the Unix socket that proxies a browser connection. `number` makes the name unique."""
     return f"{_START}{address}/{port}/{number}"
 
 

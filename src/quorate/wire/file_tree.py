@@ -1,8 +1,8 @@
 """Serialize a directory tree as deterministic, compressed JSON, and parse it again.
 
-Saving and parsing enforce the same size limits, so every saved tree can be restored. The limits are checked before
-decoding, to bound memory use. Entries outside the tree or below a symlink are rejected, because restoring them as root
-could overwrite any file.
+Serializing and parsing enforce the same size limits, so every serialized tree can be parsed. The parser checks the
+limits before decoding, to bound memory use. It rejects entries outside the tree or below a symlink, because restoring
+them as root could overwrite any file.
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
 """The protocol that tells a node's supervisor process (the sentinel) what to stop if the lease expires.
 
-A *handle* identifies a resource's process, address, systemd unit or file system (design §2). The resource host, the
-process that runs resource types, sends `Register` before starting such an object, and waits for permission. It sends
-`Release` once the object is gone. Both are idempotent, and get one `Answer` with the same `request_id`. Messages are
-JSON lines on a Unix stream socket.
+A *handle* identifies a resource's process, address, systemd unit or file system (design §2). The process that manages
+the resource sends `Register` before starting such an object, and waits for permission. It sends `Release` once the
+object is gone. Both requests are idempotent, and each gets one `Answer` with the same `request_id`. Messages are JSON
+lines on a Unix stream socket.
 
 A process handle names the init process of a PID namespace, so SIGKILL kills the whole namespace. To guard against PID
-reuse, open a pidfd, compare `start_time_ticks` (field 22 of /proc/<pid>/stat), then signal through the pidfd.
+reuse, open a pidfd, check the process's start time, and then signal through the pidfd.
 
 The sentinel loads this module, so use only the standard library.
 """
@@ -82,7 +82,7 @@ class ReplicatedDiskHandle:
 
 @dataclass(frozen=True, slots=True)
 class OtherHandle:
-    """Records that a resource has changed the node in a way that only its own code can undo, e.g. added routes."""
+    """Identifies a resource with side effects, such as added routes, that only its own code can undo."""
 
     resource: str
 
@@ -101,7 +101,7 @@ Handle = (
 
 @dataclass(frozen=True, slots=True)
 class Register:
-    """Asks the node's supervisor to permit a process or address, and to stop it if the lease expires."""
+    """Asks the node's supervisor for permission to start a process or add an address under the lease."""
 
     request_id: int
     host: str
@@ -136,7 +136,7 @@ class BadHandleMessage(Exception):
 
 
 def handle_to_json(holding: Handle) -> dict[str, object]:
-    """Convert a handle, which identifies a resource's process, address or other OS object, to a JSON object."""
+    """Convert a handle to a JSON object. A handle identifies a resource's process, address or mount."""
     match holding:
         case ProcessHandle():
             return {"kind": "process", **asdict(holding)}

@@ -67,7 +67,7 @@ class BadDatagram(Exception):
 
 
 def encode_frame(frame: Frame, key: bytes, size: int = 0) -> bytes:
-    """Encode a frame as an authenticated datagram. With `frame.large`, pad it to `size` bytes to test the MTU."""
+    """Encode a frame as an authenticated datagram. If `frame.large`, pad to `size` bytes to test the MTU."""
     envelope = frame.envelope
     head = (
         f"[{envelope.session},{envelope.to_session},{envelope.counter},{envelope.echo_sent_at!r},"

@@ -52,10 +52,10 @@ EXIT_USAGE: Final = 64
 
 
 class ReportedState(enum.Enum):
-    """The state of a resource, as the process that runs it reports it to the daemon (behaviours 03 §1).
+    """The state of a resource, as reported to the daemon (behaviours 03 §1).
 
-    After a failed start, the state is FAILED if a retry may help, CANNOT_HERE if only another node may succeed, and
-    CANNOT_ANYWHERE if no node can.
+    After a failed start, the state is FAILED if a retry may help. It is CANNOT_HERE if only another node may succeed,
+    and CANNOT_ANYWHERE if no node can.
     """
 
     OFFLINE = "offline"
@@ -164,7 +164,7 @@ class Open(_Message, frozen=True, tag="open"):
 
 
 class Promotion(msgspec.Struct, frozen=True):
-    """Parameters for promoting a replica to primary. `members` are node names."""
+    """Parameters for promoting a replica to primary. `members` names the nodes of the synchronous standbys."""
 
     generation: int
     members: tuple[str, ...]
@@ -254,7 +254,7 @@ class ControlRequest(_Message, frozen=True, tag="control"):
 class FindRunningResource(_Message, frozen=True, tag="search"):
     """Asks the resource host whether an OCF resource that should be offline here is running (decision 0208).
 
-    The body of the `ControlResponse` describes what is still running, or is None if the agent cannot be called now.
+    The response body describes what is still running. The body is None if the OCF agent cannot be called now.
     """
 
     request_id: int
@@ -278,7 +278,7 @@ class InventoryRequest(_Message, frozen=True, tag="inventory"):
 class ClusterResponse(_Message, frozen=True, tag="request_answer"):
     """The daemon's response to an API request from a resource's program (`RequestToCluster`).
 
-    If `response` is None, the resource host should soon resend the request with the current fencing token.
+    If `response` is None, the request must be resent shortly, with the current fencing token.
     """
 
     request_id: str
@@ -301,10 +301,10 @@ ResourceHostCommand = (
 
 
 class StateReport(_Message, frozen=True, tag="state"):
-    """Reports the state of one resource to the daemon, on every change and on progress.
+    """Reports a resource's state to the daemon, on every change and during a start or stop.
 
-    `since_boot_s` is when the state began, in seconds since boot. `checkpoint` counts progress reports during a start
-    or stop. ONLINE with an EMBEDDED `failure` means that the resource still runs, but a part of it has failed.
+    `since_boot_s` is when the state began, in seconds since boot. `checkpoint` counts the progress reports of a start
+    or stop. If `failure` is EMBEDDED, the resource is still online, but a part of it has failed.
     """
 
     resource_id: str

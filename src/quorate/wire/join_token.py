@@ -1,8 +1,8 @@
 """Encode and decode join tokens, with which a new node finds and joins its cluster (design §8).
 
 A token is a base32 string of a version, API endpoints, the CA's fingerprint, a 128-bit secret, the expiry time and a
-checksum. The checksum only detects typos. A token is validated against the cluster database, which stores the hash of
-the secret.
+checksum. The checksum only detects typos. The cluster validates a token by looking up the hash of the secret in its
+database.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class JoinToken(LocalValue):
 
 
 def secret_hash(secret: bytes) -> str:
-    """Return the SHA-256 of a token's secret, which is the key under which the cluster stores the token."""
+    """Return the SHA-256 of a token's secret. The cluster looks up tokens by this hash."""
     return hashlib.sha256(b"quorate join token\0" + secret).hexdigest()
 
 

@@ -59,7 +59,7 @@ NO_LEASE: Final = Lease(0, 0.0)
 
 
 def incarnation_hash(incarnation: str) -> int:
-    """Hash an incarnation, the ID of one period of a node's cluster membership, to a 64-bit number."""
+    """Return a 64-bit hash of an incarnation ID. A node gets a new ID each time it rejoins the cluster."""
     # FNV-1a is enough to distinguish the incarnations of one node. A hash library would cost the sentinel megabytes.
     value = 0xCBF29CE484222325
     for byte in incarnation.encode():
@@ -68,9 +68,9 @@ def incarnation_hash(incarnation: str) -> int:
 
 
 def address_lifetime_s(lease_left_s: float) -> float:
-    """Return the kernel lifetime to set on a virtual IP: the remaining lease plus a grace period.
+    """Return the lifetime (`valid_lft`) to set on a virtual IP: the remaining lease plus a safety margin.
 
-    The address must not expire if the machine stalls, but resumes while its lease is still valid.
+    The margin keeps the kernel from removing the address during a stall that ends before the lease expires.
     """
     return ADDRESS_GRACE_PERIOD_S + lease_left_s
 
@@ -129,9 +129,9 @@ class LeaseWriter:
         self._write(Lease(incarnation_hash, lease_until_s, freezing_s, stop_timeout_s, self._lease.suspended_s))
 
     def record_suspension(self, frozen_s: float, kept: Iterable[str]) -> None:
-        """Publish how long resources were frozen while the node had no lease, and which ones resume (`kept`).
+        """Publish how long resources were frozen while the node had no lease.
 
-        May raise OSError.
+        `kept` lists the ids of the resources that resume. May raise OSError.
         """
         self._kept.write_text(" ".join(kept))
         self._write(replace(self._lease, suspended_s=self._lease.suspended_s + frozen_s))
@@ -148,7 +148,7 @@ class LeaseWriter:
 
 
 class LeaseReader:
-    """Reads the node's lease from shared memory. A read takes about 1 µs, so it can precede every action."""
+    """Reads the node's lease from shared memory. A read takes about 1 µs, so callers need not cache it."""
 
     def __init__(self, path: Path) -> None:
         """Map the lease page into memory. May raise FileNotFoundError and BadLeasePage."""

@@ -23,12 +23,12 @@ ECHO_PAYLOAD_BYTES: Final = 21
 
 
 def create_permit(random: bytes, key: bytes) -> bytes:
-    """Create the token that lets a joining machine probe the heartbeat port: the nonce `random` and its MAC."""
+    """Create a permit that lets a joining machine probe the heartbeat port. `random` is the nonce."""
     return MAGIC + random + _mac(random, key)
 
 
 def probe_reply(datagram: bytes, keys: Iterable[bytes]) -> bytes:
-    """Return the payload to echo for a connectivity probe, or b"" if the datagram has no valid permit token."""
+    """Return the payload to echo for a connectivity probe, or b"" if the probe is not authenticated."""
     if datagram[: len(MAGIC)] != MAGIC or len(datagram) < PERMIT_BYTES + ECHO_PAYLOAD_BYTES:
         return b""
     random, mac = datagram[len(MAGIC) : len(MAGIC) + NONCE_BYTES], datagram[len(MAGIC) + NONCE_BYTES : PERMIT_BYTES]

@@ -30,10 +30,10 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class Peers:
-    """Tells the sentinel, which sends the heartbeats, the addresses of all nodes.
+    """Tells the node's supervisor process, which sends the heartbeats, the addresses of all nodes.
 
-    `addresses` has one address per node and network, and `fabric` one network-independent address per node. `metrics`
-    ranks the networks. When a path is lost, the sentinel reports the last `history_length` heartbeats on that path.
+    `addresses` has one address per node and network. `fabric` has each node's network-independent address. `metrics`
+    ranks the networks. `history_length` is how many recent heartbeats to report when a network path fails.
     """
 
     addresses: dict[int, dict[str, str]]
@@ -44,10 +44,10 @@ class Peers:
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """Tells the sentinel, which sends the heartbeats, their timings. The lease duration is sent in `Order`.
+    """Sends the heartbeat timings to the node's supervisor process, which sends the heartbeats.
 
-    `timings` apply within a subnet. `peers` has each node's heartbeat interval and failure detection timeout, in
-    milliseconds.
+    `timings` applies to peers in the same subnet. `peers` maps each node to its heartbeat interval and failure
+    detection timeout, in milliseconds.
     """
 
     timings: Timings
@@ -82,7 +82,7 @@ class MemberProgress:
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatKeys:
-    """Tells the sentinel, which sends the heartbeats, that the heartbeat key file has changed."""
+    """Tells the node's supervisor process that the heartbeat key file has changed."""
 
 
 QUORUM_STORAGE_PROCESS: Final = "quorum"
@@ -125,7 +125,7 @@ class RestartProcess:
 
 @dataclass(frozen=True, slots=True)
 class CopyState:
-    """Tells the node's supervisor to dump its state before an upgrade, so the new release can test loading it."""
+    """Tells the node's supervisor to dump its state, to test before an upgrade that the new release loads it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,7 +140,7 @@ class ReplaceProgram:
 
 @dataclass(frozen=True, slots=True)
 class StateCopied:
-    """The node supervisor's reply during an upgrade. `problem` is set if its state dump or re-exec failed."""
+    """The supervisor process's reply to an upgrade request. `problem` is empty on success."""
 
     problem: str = ""
 
@@ -162,9 +162,9 @@ class CarryOutDrill:
 class ServiceEnds:
     """Tells the node's supervisor (the sentinel) that the daemon is about to exit.
 
-    `stop_node` means that the node has left the cluster, so the sentinel stops all processes and exits. `archive_state`
-    is a suffix with which to rename the state directory, if the machine is no longer a node. `restart` makes the
-    sentinel exit with the status that asks systemd for a restart.
+    If `stop_node` is True, the node has left the cluster, so the sentinel stops all processes and exits. If
+    `archive_state` is not empty, the sentinel archives the state directory with that suffix. If `restart` is True, the
+    sentinel exits with a status that makes systemd restart it.
     """
 
     stop_node: bool

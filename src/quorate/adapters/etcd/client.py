@@ -1,7 +1,7 @@
 """A client for the etcd v3 API, with one typed method for each RPC that Quorate uses.
 
-Idempotent calls are retried on all endpoints in turn until their timeout. Any other call moves to the next endpoint
-only if the error proves that etcd did not execute the request (see `errors`).
+The client retries an idempotent call on each endpoint in turn, until the call times out. It retries any other call only
+if the error proves that etcd did not execute the request.
 
 Every request except `status` has the `hasleader` header, so that an etcd member without a leader rejects the request
 immediately. Otherwise the member would queue the request until a leader is elected, and execute it late.
@@ -111,7 +111,7 @@ class EtcdClient:
         self._connections.close()
 
     def set_connect_timeout(self, connect_s: float) -> None:
-        """Set the connect timeout, from which the other timeouts are derived."""
+        """Set the connect timeout. The client derives its other network timeouts from this value."""
         self._connections.connect_s = connect_s
 
     @property
@@ -176,7 +176,7 @@ class EtcdClient:
     ) -> TxnResponse:
         """Execute an etcd transaction. Set `repeatable` if the transaction is safe to retry.
 
-        `timeout_s` covers all attempts. `attempt_s` raises the timeout of a single attempt above its default.
+        `timeout_s` covers all attempts. `attempt_s` is the timeout per attempt, but applies only if above the default.
         """
         return await self._request(
             "KV/Txn", request, TxnResponse, timeout_s=timeout_s, repeatable=repeatable, attempt_s=attempt_s

@@ -185,7 +185,7 @@ class ConnectionPool:
 
 @lru_cache(maxsize=256)
 def build_headers(endpoint: str, path: str, *, with_leader: bool = True, method: str = "POST") -> Headers:
-    """Return the HTTP/2 headers of a request to etcd. `with_leader` makes it fail if there is no leader."""
+    """Return the HTTP/2 headers of an etcd request. With `with_leader`, a member without a leader rejects it."""
     address = urlsplit(endpoint)
     headers = [(":method", method), (":scheme", address.scheme), (":path", path), (":authority", address.netloc)]
     if method == "POST":

@@ -49,9 +49,9 @@ def read_applied_index(data_dir: Path) -> int:
 
 
 def has_mismatched_wal(data_dir: Path, member: str = "") -> bool:
-    """Return True if the data file is ahead of the WAL, so that etcd would skip new entries.
+    """Return True if etcd's data file has applied Raft entries that the WAL lacks. etcd would then skip new ones.
 
-    Given a `member` ID, also return True if the WAL belongs to another member.
+    If `member` is given, also return True if the WAL has no entries and belongs to a different member ID.
     """
     try:
         end = read_wal_end(data_dir)
@@ -103,7 +103,7 @@ class _Tree:
                 yield transaction, root
 
     def bucket(self, name: bytes) -> int:
-        """Return the offset of a bucket's root page. A small bucket has it inline."""
+        """Return the file offset of a bbolt bucket's root page, which is stored inline if the bucket is small."""
         root = self.unpack(_BUCKET, self.buckets[name])[0]
         return root * self._page_size or self.buckets[name] + _BUCKET.size
 

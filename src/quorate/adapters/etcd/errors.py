@@ -1,4 +1,4 @@
-"""The exceptions of etcd calls. Only some of them prove that etcd did not execute the request.
+"""The exceptions that etcd calls raise. A request that raised one may still have been executed.
 
 Once etcd has proposed a request to Raft, the request may still commit long after an error such as "request timed out"
 or "leader changed". `NOT_EXECUTED_MESSAGES` lists the errors that prove non-execution in etcd 3.4 to 3.6.

@@ -133,13 +133,13 @@ def etcd_argv(settings: MemberSettings, binary: Path, version: str) -> list[str]
 def etcd_launch_command(settings: MemberSettings, binary: Path, version: str) -> tuple[str, ...]:
     """Return an etcd member's command line, prefixed with Go runtime settings that save CPU and memory.
 
-    With GOMAXPROCS=1, an idle leader uses a quarter less CPU time. GOGC=25 halves the memory (decision 0205).
+    The settings are GOMAXPROCS=1 and GOGC=25 (decision 0205).
     """
     return ("/usr/bin/env", "GOMAXPROCS=1", "GOGC=25", *etcd_argv(settings, binary, version))
 
 
 def find_binary(environment: Mapping[str, str]) -> Path:
-    """Return the etcd binary: $QUORATE_ETCD, else the bundled one, else that in PATH. May raise EtcdBinaryNotFound."""
+    """Return $QUORATE_ETCD if set, else the bundled etcd, else the etcd in PATH. May raise EtcdBinaryNotFound."""
     named = environment.get(ETCD_BINARY_ENV_VAR)
     # `which` also checks that the file may be executed
     found = shutil.which(named or BUNDLED_BINARY)

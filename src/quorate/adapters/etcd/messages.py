@@ -73,7 +73,7 @@ class DeleteRangeRequest(Message, frozen=True):
 
 
 class Compare(Message, frozen=True):
-    """One condition of a transaction. Only the field that `target` names is set."""
+    """One condition of an etcd transaction. `target` selects the attribute of the key that is compared."""
 
     key: Annotated[bytes, 3]
     target: Annotated[Literal["VERSION", "CREATE", "MOD", "VALUE"], 2]
@@ -148,7 +148,7 @@ class Event(Message, frozen=True):
 
 
 class WatchResponse(Message, frozen=True):
-    """One message of a watch stream: creation, cancellation, events, or else a progress notification."""
+    """One message of an etcd watch stream. It reports events, progress, or the watch's creation or cancellation."""
 
     header: Annotated[ResponseHeader, 1] = ResponseHeader()
     created: Annotated[bool, 3] = False

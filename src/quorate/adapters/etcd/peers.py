@@ -1,7 +1,7 @@
 """Query the peer port of an etcd member (with mutual TLS) for its liveness and its member list.
 
-The member list may be stale, so decisions must not rely on it. If the etcd member of a witness host is not running, the
-host itself responds on the peer port, with a `WitnessStatus`.
+The member list may be stale, so decisions must not rely on it. A witness host is a machine that runs only a
+tie-breaking etcd member. While that member is down, the host responds on the peer port with a `WitnessStatus`.
 """
 
 from __future__ import annotations
@@ -110,7 +110,7 @@ class PeerClient:
 
 
 def parse_peer_response(body: bytes) -> PeerResponse:
-    """Parse the reply to `/version`: etcd's version, or a witness host's status if its etcd is not running."""
+    """Parse the response to `GET /version`. The sender is etcd, or a witness host whose etcd member is down."""
     try:
         status = decode(body, WitnessStatus)
     except CorruptData:

@@ -1,14 +1,13 @@
-"""Encode and decode the protobuf wire format, which etcd uses for its API and its files.
+"""Encode and decode the protobuf wire format, which etcd uses for its API and its files (decision 0200).
 
 A message is a class whose fields are annotated with their field numbers:
 
     class Header(Message, frozen=True):
         revision: Annotated[int, 3] = 0
 
-Supported types are unsigned `int`, `bool`, `str`, `bytes`, another message, a tuple of messages or strings, and a
-`Literal` of enum names in numeric order from 0. An optional field is part of a oneof: it is encoded unless it is None,
-even if it is 0 or empty. Unknown fields are ignored. docs/decisions/0200 compares this module with the protobuf
-library.
+A field is an unsigned `int`, a `bool`, `str`, `bytes`, another message, or a tuple of messages or strings. An enum is a
+`Literal` that lists its names in numeric order from 0. An optional field is encoded unless it is None, like a member of
+a oneof. Unknown fields are ignored.
 """
 
 from __future__ import annotations
@@ -67,7 +66,7 @@ def decode(data: bytes, kind: type[MessageT]) -> MessageT:
 
 
 def _decode(data: bytes, kind: type[MessageT], at: int, end: int) -> MessageT:
-    """Parse the message in `data[at:end]`. Helpers are inlined for speed: a read has one message per key."""
+    """Parse the protobuf message in `data[at:end]`. This is a hot path, so its helper functions are inlined."""
     readers, values, repeated = _readers(kind), dict[str, Any](), dict[str, list[Any]]()
     while at < end:
         tag = data[at]
@@ -154,7 +153,7 @@ def _fields(kind: type[Message]) -> tuple[_Field, ...]:
 
 @cache
 def _readers(kind: type[Message]) -> dict[int, tuple[str, type, tuple[str, ...], bool]]:
-    """Map each tag to its field's name, type, enum names and `is_repeated`."""
+    """Map each protobuf tag of the message class `kind` to (field name, type, enum names, is repeated)."""
     return {
         _decode_varint(field.tag, 0)[0]: (field.name, field.kind, field.names, field.is_repeated)
         for field in _fields(kind)

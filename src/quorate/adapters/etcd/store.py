@@ -3,9 +3,9 @@
 A commit is one etcd transaction. It is retried on another endpoint only if etcd provably did not execute it. If the
 outcome is uncertain, the commit raises CommitOutcomeUnknown. Reads are retried until their timeout.
 
-Reads go through the Raft log: each is a transaction with a dummy write in the branch that is never taken. etcd's
+Each read is a transaction with a dummy write that never executes, which forces the read through the Raft log. etcd's
 cheaper ReadIndex can return stale values before 3.4.42, 3.5.28 and 3.6.9 (etcd issue 20418). A lease renewed by a stale
-read could give a group two owners (design §4 rule 3).
+read could give a group two owners (design §4, rule 3).
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ READ_ATTEMPT_TIMEOUT_RATIO = 0.4
 class EtcdStore:
     """Implements the `Store` interface with an etcd cluster. The caller must close the etcd client.
 
-    `generation` numbers the etcd cluster. A restore or rebuild starts a new generation, which needs a new `EtcdStore`.
+    `generation` increases each time etcd is restored or rebuilt. Create a new `EtcdStore` for each generation.
     """
 
     def __init__(self, etcd_client: EtcdClient, *, generation: int = 1) -> None:
@@ -112,8 +112,7 @@ class EtcdStore:
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """Apply `writes` atomically if all `guards` hold, as one etcd transaction (see `Store.commit`).
 
-        After StoreAlarm with NOSPACE, read the keys to learn the outcome: etcd reports this alarm even for the write
-        that it executed and that exceeded the quota.
+        If this raises StoreAlarm with NOSPACE, etcd may still have applied the writes. Read the keys to find out.
         """
         request = TxnRequest(
             compare=tuple(_compare(guard) for guard in guards),

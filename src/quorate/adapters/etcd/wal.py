@@ -43,7 +43,7 @@ class UnreadableWal(Exception):
 
 
 def read_wal_end(data_dir: Path) -> RaftLogPosition | None:
-    """Return the member ID and last log index, or None if there is no WAL yet. May raise UnreadableWal."""
+    """Return the member ID and last Raft index in etcd's WAL, or None if there is no WAL. May raise UnreadableWal."""
     try:
         found = None
         for path in sorted((data_dir / "member" / "wal").glob("*.wal"), reverse=True):

@@ -1,17 +1,16 @@
-"""Track the revision of one etcd watch, and turn its stream messages into batches.
+"""Track the revision of one etcd watch, and turn its stream messages into batches of events.
 
-Every change is delivered exactly once and in order, and no revision is split across batches. Events that were already
-delivered are dropped, and fragments are buffered until the last one arrives.
+Every event is delivered exactly once and in order, and no revision is split across batches.
 
 The watch advances to the revision of its last event, or of a progress notification. The header of an event message is
 ignored, because its revision may be ahead of events still to come.
 
-A new stream never starts at the first undelivered revision, because of two etcd behaviors:
+A reconnecting watch does not start at the first undelivered revision, because of two etcd quirks:
 
-- Newer releases send no progress notifications to a watch that starts at a future revision. So if the store has not
-  changed, the stream starts without a start revision.
-- Releases before 3.4.36 and 3.5.18 can lose a deletion at the start revision after a compaction. So if the store has
-  changed, the stream starts at the last delivered revision.
+- Newer releases send no progress notifications to a watch that starts at a future revision. So if nothing was written
+  since the last delivered revision, the watch starts at etcd's current revision.
+- Releases before 3.4.36 and 3.5.18 can lose a deletion at the start revision after a compaction. So if something was
+  written, the watch starts at the last delivered revision, and drops the duplicate events.
 """
 
 from __future__ import annotations
@@ -112,7 +111,7 @@ def decode_key(key: bytes) -> str:
 
 
 def range_end(prefix: str) -> bytes:
-    """Return etcd's range end for all keys with `prefix`. A single zero byte means unbounded."""
+    """Return the etcd `range_end` that selects all keys with `prefix`. For an empty prefix, this is a zero byte."""
     start = encode_key(prefix)
     return start[:-1] + bytes([start[-1] + 1]) if start else b"\0"  # no byte of UTF-8 is 0xFF
 

@@ -1,10 +1,10 @@
 """Detect IP address conflicts, and announce addresses, with ARP or NDP (RFC 5227, RFC 4861).
 
-A probe waits much less than the seconds that RFC 5227 requires, to keep failover fast. So the lack of a reply does not
-prove that the address is free. It is the lease that prevents two nodes from using one address.
+To keep failover fast, the probe timeout is much shorter than RFC 5227 requires. So a missing reply does not prove that
+the address is free. Only the lease guarantees that two nodes never use the same address.
 
-Packet sockets bypass the nftables filter that blocks virtual IPs without a lease. So `announce` calls `may_announce`
-before every announcement. Sockets are shared per interface, because closing one takes 10 to 30 ms.
+An nftables filter blocks the node's virtual IPs when its lease expires, but packet sockets bypass that filter. So
+`announce` calls the `may_announce` callback before every announcement.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class _Protocol(Protocol):
 class AddressProber:
     """Detects IP address conflicts and announces addresses, with ARP or NDP. Use it from one event loop.
 
-    With `ignores_probes`, another machine's probe is not a conflict, so several nodes can probe concurrently.
+    If `ignores_probes` is True, another machine that probes for the same address does not count as a conflict.
     """
 
     def __init__(self, *, ignores_probes: bool = False) -> None:

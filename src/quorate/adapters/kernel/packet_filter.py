@@ -3,8 +3,7 @@
 The lease is represented by an nftables set element with a timeout. Unless the element is renewed in time, the kernel
 blocks all of the node's virtual IPs, even if no Quorate process is left.
 
-The sentinel (the node's supervisor process) installs the rules and renews the element. The processes that run resources
-add and remove the addresses. Standard library only: the sentinel loads this module.
+The sentinel (the node's supervisor process) renews the element. It may import only the standard library.
 """
 
 from __future__ import annotations
@@ -135,7 +134,7 @@ class AddressGuard(_FilterTable):
             self.list_protected()  # raises AddressGuardMissing if the guard is missing, and not only its lease
 
     def protect(self, address: str) -> None:
-        """Filter an address, so that it is blocked while the node has no lease.
+        """Add a virtual IP to the nftables filter, which blocks the IP whenever the node has no valid lease.
 
         May raise AddressGuardMissing, AddressGuardRefused.
         """

@@ -175,14 +175,14 @@ def build_lease_renewal(table: str, families: Iterable[int], timeout_ms: int) ->
 
 
 def build_add_ip_message(table: str, family: int, address: str) -> BatchMessage:
-    """Return the nftables message that adds a virtual IP to the set that is blocked without a lease."""
+    """Return the nftables message that adds a virtual IP to the set of IPs that are blocked on lease expiry."""
     return BatchMessage(
         family, _NEW_ELEMENT, netlink.NLM_F_CREATE, _elements(table, GUARDED_SET_NAME, [netlink.pack_address(address)])
     )
 
 
 def build_remove_ip_message(table: str, family: int, address: str) -> BatchMessage:
-    """Return the nftables message that removes a virtual IP from the set that is blocked without a lease."""
+    """Return the nftables message that removes a virtual IP from the set of IPs that are blocked on lease expiry."""
     return BatchMessage(family, _DELETE_ELEMENT, 0, _elements(table, GUARDED_SET_NAME, [netlink.pack_address(address)]))
 
 

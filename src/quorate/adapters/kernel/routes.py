@@ -1,7 +1,7 @@
-"""Configure fabric addresses (per-node IPs for etcd traffic) and their routes over netlink (design §3).
+"""Configure the IP addresses and routes that carry etcd traffic between nodes, over netlink (design §3).
 
-This node's fabric address is on the loopback interface. Each other node's fabric address has one host route, which is
-replaced atomically. Standard library only: the sentinel (the node's supervisor process) loads this module.
+Each node has one such address, its fabric address, on the loopback interface. Each node also has a host route to every
+other node's fabric address. Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Save static routes, and restore them after an IP address was removed and added again (rtnetlink(7)).
 
-When an address is removed, the kernel silently deletes the IPv4 routes that depend on it, and clears it as the source
-of IPv6 routes. Only static routes are saved, because routing daemons and the kernel restore their own.
+When an address is removed, the kernel silently deletes the IPv4 routes that use it. IPv6 routes lose their source
+address. Only static routes are saved, because routing daemons and the kernel restore their own routes.
 
 Standard library only: the sentinel (the node's supervisor process) loads this module.
 """

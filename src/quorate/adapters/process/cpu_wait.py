@@ -1,7 +1,7 @@
 """Measure a process's run-queue delay: how long it was runnable without getting a CPU.
 
-/proc/<thread>/schedstat counts a wait only after the wait ends. To include an ongoing wait, a runnable thread whose
-counters have not changed counts as waiting since the previous sample. Without schedstats, the delay is 0.
+The kernel adds a wait to /proc/<thread>/schedstat only after the wait ends. So if a thread is runnable and its counters
+are unchanged, this module counts the time since the previous sample as delay. Without schedstats, the delay is 0.
 
 Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
@@ -31,7 +31,7 @@ class _ThreadTimes:
 class CpuWaitMeter:
     """Measures how long one process has waited for a CPU.
 
-    Call `total_s` regularly, because an ongoing wait counts only from the first call that sees it.
+    Call `total_s` regularly: a wait that is still in progress is measured only from the first call made during it.
     """
 
     def __init__(self, pid: int) -> None:

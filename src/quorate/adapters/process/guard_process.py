@@ -1,7 +1,6 @@
-"""The guard process: a Perl script that kills a resource's cgroup if the process managing it dies.
+"""The guard process: a Perl script that kills a resource's cgroup if the resource's manager process dies.
 
-The guard runs outside the cgroup. It waits for EOF on a pipe that only the managing process (the resource host) holds
-open (decision 0206).
+The guard runs outside the cgroup. It waits for EOF on a pipe that only the manager process holds open (decision 0206).
 
 The guard also keeps a mount namespace alive in which systemd-logind is hidden. Otherwise `su`, `runuser` and `sudo`
 would open a login session, and systemd would move the resource's processes out of the cgroup (pam_systemd(8)).

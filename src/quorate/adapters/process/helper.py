@@ -1,12 +1,12 @@
-"""The helper: a small fork server that starts programs for a resource host (a process that runs resources).
+"""A small fork server that starts programs for its parent, the Quorate process that manages resources.
 
-Forking the resource host itself would be slow and risky, because it is large and has threads. The helper also reads the
-programs' output, so that a busy resource host never blocks a program.
+Forking the parent itself would be slow and risky, because the parent is large and has threads. The fork server also
+reads the programs' output, so that a busy parent never blocks a program.
 
-If the resource host dies, parent-death signals kill the helper and all programs. If the helper dies, the programs keep
-running, and the resource host starts a new helper.
+If the parent dies, parent-death signals kill the fork server and all programs. If the fork server dies, the programs
+keep running, and the parent starts a new fork server.
 
-The helper kills all programs when the node's lease expires, in case no other Quorate process can (design §2).
+As a backstop, the fork server kills all programs when the node's lease expires (design §2).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Start the fork server (`helper`) that launches programs, send it requests, and restart it if it exits."""
+"""Start the fork server that launches programs, send requests to the server, and restart it if it exits."""
 
 from __future__ import annotations
 
@@ -37,13 +37,13 @@ def wait_for_exit(handle: int) -> bool:
 
 
 class ProcessHelper:
-    """The client of the fork server (the helper) that starts programs. Restarts the helper whenever it exits.
+    """A client of the fork server that starts programs. The client restarts the server whenever the server exits.
 
-    Use this class in the main thread: the kernel kills the helper when the thread that spawned the helper exits.
+    Create the client in the main thread: the kernel kills the server when the thread that spawned it exits.
     """
 
     def __init__(self, lease: Path | None, hand_over: Callable[[], None]) -> None:
-        """Start the fork server. After each restart, `hand_over` is called to send its state to the new server."""
+        """Start the fork server. The callback `hand_over` restores the server's state after each restart."""
         self._loop = asyncio.get_running_loop()
         self._lease = str(lease) if lease is not None else "-"
         self._hand_over = hand_over
@@ -64,7 +64,7 @@ class ProcessHelper:
         self._loop.add_reader(self._handle, self._on_exit)
 
     def send(self, request: Request, files: tuple[int, ...]) -> None:
-        """Send a request with file descriptors, which are closed in this process once they are sent."""
+        """Send a request to the fork server with the descriptors `files`. Close the descriptors once they are sent."""
         self._waiting.append((encode(request), files))
         if len(self._waiting) == 1 and self._restart_timer is None:
             self._send_waiting()

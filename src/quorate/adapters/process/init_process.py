@@ -1,12 +1,11 @@
 """The init process (PID 1) of a sandbox, which is the PID namespace of one resource's programs.
 
-Init reaps all processes in the sandbox, and reports their exit statuses to its parent, the process that manages the
-resource. A parent-death signal kills init when that parent exits.
+Init reaps all processes in the sandbox, and reports their exit statuses to the process that manages the resource. If
+that process exits, a parent-death signal kills init.
 
 When init exits, the kernel kills all other processes in the namespace. So init's exit proves that the sandbox is empty.
 
-Init is a few lines of Perl, which every Debian system has and which needs a tenth of Python's memory. A shell cannot
-report the exit status of processes that it did not start.
+Init is a short Perl script, because Perl is on every Debian system and needs a tenth of Python's memory.
 """
 
 from __future__ import annotations
@@ -42,8 +41,8 @@ def namespace_flags() -> int:
 def fork_init_process(flags: int, cgroup: str, wake: int, status: int) -> None:
     """Fork the init process (PID 1) of a new sandbox, with the CLONE_NEW* `flags`.
 
-    If `cgroup` is given, the child runs `guard_process` for that cgroup instead. `wake` becomes the child's stdin, and
-    `status` its stdout. `status` gets the child's PID (0 if the fork failed), and then `ready` or an error message.
+    With `cgroup`, the child runs `guard_process` instead of init. The descriptors `wake` and `status` become its stdin
+    and stdout. Two lines are written to `status`: the PID (0 if the fork failed), then `ready` or an error message.
     """
     user, group = os.geteuid(), os.getegid()
     try:

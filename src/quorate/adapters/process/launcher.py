@@ -1,10 +1,9 @@
 """Start, monitor, stop and kill the programs of resources (design §2(c)).
 
-Every program runs in a sandbox: a set of processes that can be killed as a unit. Before the program starts, the
-`register` callback reports the sandbox to the sentinel (the node's supervisor process, which enforces the lease).
+Every program runs in a sandbox: a set of processes that can be killed as a unit. Before the program starts, a callback
+registers the sandbox with the node's supervisor process, which kills the sandbox if the lease expires.
 
-Writes to a log file block if the disk is unresponsive. So each log directory has its own writer process, and programs
-that log elsewhere are unaffected.
+Each log directory has its own writer process, so a hung disk blocks only the programs that log to that disk.
 """
 
 from __future__ import annotations
@@ -159,7 +158,7 @@ class Launcher:
     """
 
     def __init__(self, lease: Path | None = None, spare_ttl_s: float = SPARE_SANDBOX_TTL_S) -> None:
-        """Start the fork server, which kills all programs when the lease recorded in the file `lease` expires.
+        """Start the fork server. It reads the node's lease from the file `lease`, and kills all programs on expiry.
 
         Sandboxes that `prepare` created in advance are discarded if they stay unused for `spare_ttl_s`.
         """
@@ -230,7 +229,7 @@ class Launcher:
         return await self._open()
 
     async def open_sandbox(self, register: RegisterSandboxCallback) -> Sandbox:
-        """Create an empty sandbox. Raises LaunchFailed, and the errors of `register`."""
+        """Create an empty sandbox, and report it to the callback `register`. May raise LaunchFailed."""
         sandbox = await self._spare_or_new()
         return await _await_registration(sandbox, register(sandbox.pid, sandbox.start_time_ticks))
 
@@ -394,7 +393,7 @@ class _ProgramOutput:
         self._log.ended.add_done_callback(lambda _: self._check_end())
 
     def _check_end(self) -> None:
-        """Close the pipes if the program's output is at EOF. Otherwise leave them for the restarted helper."""
+        """Close the pipes if the program's output is at EOF. Otherwise keep them open for the next reader process."""
         if self.ended.done():
             return
         poll = select.poll()

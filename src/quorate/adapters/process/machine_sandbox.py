@@ -1,9 +1,9 @@
 """A sandbox that keeps one resource's processes in a cgroup, without a PID namespace (decision 0206).
 
-The processes use the machine's PIDs, so PID files are valid, and agents can see processes outside the sandbox.
+The processes use the machine's PIDs, so PID files are valid, and resource agents can see processes outside the sandbox.
 
-Unlike a PID namespace, a cgroup is never killed by the kernel. So `guard_process` kills the cgroup if the process that
-manages the resource dies, and systemd kills the cgroup if the node's supervisor process (the sentinel) dies.
+The kernel does not kill a cgroup when its creator dies. So `guard_process` kills the cgroup if the process that manages
+the resource dies. If the node's supervisor process dies, systemd kills the cgroup.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -39,7 +39,7 @@ MAX_EXIT_POLL_INTERVAL_S: Final = 0.1
 
 
 class MachineSandbox(Sandbox):
-    """A sandbox that is a cgroup instead of a PID namespace. `pid` is the PID of its `guard_process`."""
+    """A sandbox that is a cgroup instead of a PID namespace. `pid` identifies the process that guards the cgroup."""
 
     def __init__(self, helper: ProcessHelper, pid: int, guard_input: int, directory: Path) -> None:
         self._events = os.open(directory / "cgroup.events", os.O_RDONLY | os.O_CLOEXEC)

@@ -1,10 +1,9 @@
 """Start programs in a sandbox (normally a PID namespace), and signal the sandbox's processes.
 
-These functions run in the fork server, outside the sandbox. A double fork reparents each program to the sandbox's init
-process.
+These functions run outside the sandbox. A double fork makes each program a child of the sandbox's init process.
 
-The reparenting is needed because the kernel destroys a PID namespace only after all its processes are reaped. A parent
-outside the sandbox could be suspended, and would then delay the confirmation that the program has exited.
+The kernel destroys a PID namespace only after all its processes are reaped. If a program's parent were outside the
+sandbox and got suspended, the sandbox could not be destroyed.
 """
 
 from __future__ import annotations
@@ -106,10 +105,10 @@ def start_program(
 def start_program_in_cgroup(
     request: StartProgram, namespaces: SandboxNamespaces, guard: int, status: int, report: int, output: int
 ) -> None:
-    """Start a program in a cgroup-based sandbox, whose guard process has the pidfd `guard`. May raise OSError.
+    """Start a program in a sandbox that is a cgroup. `guard` is the pidfd of the sandbox's `guard_process`.
 
-    The program's parent stays outside the sandbox, and writes the PID and exit status to `status`. `report` works as in
-    `start_program`.
+    The pipe `report` gets the program's PID and any start error. The pipe `status` gets the PID and exit status when
+    the program exits. May raise OSError.
     """
 
     def fork_and_wait() -> None:
@@ -132,7 +131,7 @@ def start_program_below_subreaper(
 ) -> None:
     """Start a program as the child of a new subreaper, in a sandbox without namespaces. May raise OSError.
 
-    `status` and `report` work as in `start_program_in_cgroup`.
+    The pipe `report` gets the program's PID and any start error. The pipe `status` gets the exit statuses.
     """
 
     def fork_and_reap() -> None:
@@ -257,7 +256,7 @@ def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
 
 
 def _interpreter_problem(script: str, problem: OSError) -> str:
-    """Return what is wrong with a script's #! interpreter, or "". The error from exec does not say."""
+    """Explain why a script's #! interpreter cannot run, which exec's error does not reveal. Return "" if unknown."""
     with contextlib.suppress(OSError), Path(script).open("rb") as file:
         line = file.readline(MAX_SHEBANG_BYTES)
         if problem.errno == errno.ENOEXEC and not line.startswith(b"\x7fELF"):

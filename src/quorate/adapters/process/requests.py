@@ -42,8 +42,8 @@ class AdoptSandbox:
 class StartProgram:
     """A request to start a program in a sandbox.
 
-    Three pipes are attached: one that wakes the sandbox's init process (or, in sandboxes without a PID namespace, gets
-    the exit status), one for the PID or start error, and one for the program's output.
+    Three pipes are attached. The first wakes the sandbox's init process, or gets the exit status if the sandbox has no
+    PID namespace. The second gets the PID or start error. The third gets the program's output.
     """
 
     sandbox: int
@@ -98,7 +98,7 @@ def decode(packet: bytes) -> Request:
 
 
 def create_secrets_memfd(secrets: tuple[str, ...]) -> int:
-    """Return a memfd with the secrets to mask in a program's output. They may not fit into a request packet."""
+    """Return a memfd with the secrets to mask in a program's output. A memfd avoids the size limit of a packet."""
     descriptor = os.memfd_create("secrets")
     os.write(descriptor, json.dumps(secrets).encode())
     return descriptor

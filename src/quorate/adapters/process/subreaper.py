@@ -1,9 +1,8 @@
 """A subreaper that supervises one program on machines that do not allow PID namespaces (decision 0307).
 
-The subreaper (prctl(2)) inherits every orphan of the program, and writes exit statuses to stdout. It exits when no
-child is left.
+The subreaper adopts the program's orphans, writes their exit statuses to stdout, and exits when no child is left.
 
-Its stdin is a pidfd of the sandbox's init process. When that process exits, the subreaper kills all its children.
+The subreaper's stdin is a pidfd of the sandbox's init process. When init exits, the subreaper kills all its children.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ def has_sandbox_exited() -> bool:
 
 
 def exec_subreaper() -> NoReturn:
-    """Exec the subreaper's `main`. The environment is cleared, so a simulated node crash does not kill it."""
+    """Replace this process with a Python interpreter that runs the subreaper's `main` in a minimal environment."""
     sources = str(Path(__file__).resolve().parents[3])
     libraries = {name: os.environ[name] for name in ("LD_LIBRARY_PATH",) if name in os.environ}
     os.execve(sys.executable, [sys.executable, "-I", "-S", "-c", _CODE, sources], libraries)  # noqa: S606 - no shell

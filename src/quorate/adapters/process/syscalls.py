@@ -51,7 +51,7 @@ def _raise_on_error(result: int, call: str) -> None:
 
 
 def set_parent_death_signal(signal_number: int) -> None:
-    """Set the parent-death signal. A UID change clears it, so call this afterwards (prctl(2))."""
+    """Set the parent-death signal (prctl(2)). Call this after any UID change, which would clear the signal."""
     _raise_on_error(_LIBRARY.prctl(_PR_SET_PDEATHSIG, signal_number, 0, 0, 0), "prctl")
 
 
@@ -110,7 +110,7 @@ def drop_bounding_capabilities(numbers: Iterable[int]) -> None:
 
 
 def drop_capabilities(numbers: Iterable[int]) -> None:
-    """Drop capabilities from this thread and the threads that it starts. An exec as root regains them."""
+    """Drop capabilities from this thread and its future threads. A program executed as root regains them."""
     header = (ctypes.c_uint32 * 2)(*_CAPABILITY_HEADER)
     sets = (ctypes.c_uint32 * 6)()  # effective, permitted, inheritable: the lower 32 bits of each, then the upper ones
     _raise_on_error(_LIBRARY.capget(header, sets), "capget")

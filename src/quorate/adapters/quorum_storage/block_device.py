@@ -1,8 +1,8 @@
 """Quorum storage on a shared block device, with SCSI-3 persistent reservations.
 
-The node that holds the reservation regularly increments a counter in its reservation key. If the key stays unchanged
-for long enough, another node preempts it. The device then rejects all writes of the previous holder, so the takeover is
-safe even if that holder was only suspended.
+The node that holds the reservation regularly increments a counter in its reservation key. If the key stops changing,
+another node preempts the reservation after a timeout. The device then rejects all writes of the previous holder, so the
+takeover is safe even if that holder was only suspended.
 
 A node mounts the file system only after taking the reservation. To release the device, the node unmounts it and
 switches to a special key that any node may preempt immediately. The device stays reserved throughout, so it always
@@ -38,8 +38,8 @@ CLAIM_ID_MODULUS: Final = 1 << 12
 class ReservationKey(LocalValue):
     """A 64-bit SCSI reservation key, which shows which node holds the quorum disk.
 
-    The key has 16 bits for the cluster, 20 for the node number, 12 for a random ID of this acquisition (`start`) and 16
-    for a renewal counter. Node number 0 means that the disk was released.
+    The fields are a 16-bit cluster hash, a 20-bit node number, a 12-bit `start` and a 16-bit renewal counter. `start`
+    is chosen at random each time a node takes the disk. Node number 0 means that the disk was released.
     """
 
     cluster: int
@@ -111,8 +111,7 @@ class QuorumFileSystem(Protocol):
 class BlockDeviceStorage:
     """Implements `QuorumStorage` on a shared block device, with SCSI-3 persistent reservations.
 
-    The cluster ID and etcd's Raft position are stored in the device's file system. So only `claim`, which mounts the
-    device, can check them.
+    The device's file system stores the cluster ID and etcd's Raft position. Only `claim` mounts it and checks them.
     """
 
     lock_ends_with_holder = False
@@ -307,7 +306,7 @@ class ReservedDevice:
         return await self._device.worker.run(probe)
 
     async def give_up(self, *, permanently: bool = False) -> None:
-        """Unmount the disk, and mark its reservation as free to take. With `permanently`, remove the reservation."""
+        """Unmount the disk, and let any node preempt its reservation. With `permanently`, remove the reservation."""
         if not self._given_up:  # otherwise, the mount may belong to the next claim
             self._lost = self._given_up = True
             self.descriptors = ()

@@ -37,9 +37,9 @@ def encode(claim: StorageClaim, *, yielded: bool) -> bytes:
 
 
 def decode(block: bytes) -> tuple[StorageClaim, bool] | None:
-    """Parse the record of the quorum storage's holder. Return the record, and True if the storage was released.
+    """Parse the sector that records which node holds the quorum storage. Return (record, is_released).
 
-    Return None if the block was never written. May raise CorruptClaimBlock.
+    Return None if the sector was never written. May raise CorruptClaimBlock.
     """
     if not block.strip(b"\0"):
         return None

@@ -1,11 +1,11 @@
 """Quorum storage in a directory on a local file system, NFSv4 or a cluster file system.
 
-The node with the open file description (OFD) lock on the file `lock` holds the storage, and runs an etcd member on it.
-etcd inherits the lock's descriptor, so the lock lasts as long as any process can write to the storage.
+A node holds the storage by taking an open file description (OFD) lock on the file `lock`, and then runs an etcd member
+there. etcd inherits the lock's descriptor, so the lock lasts as long as any process can write to the storage.
 
-A file server may release the lock of a client that is disconnected but alive. So the holder also keeps updating the
-file `claim`, and on network storage another node takes over only after that file has stopped changing for a timeout. A
-holder that cannot update the file stops its etcd member long before this timeout.
+A file server may release the lock of a client that is disconnected but alive. So the holder also updates the file
+`claim` as a heartbeat. On network storage, another node takes over only after this heartbeat has timed out. A holder
+that cannot write the heartbeat stops its etcd member long before the timeout.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class DirectoryStorage:
 
     @property
     def lock_ends_with_holder(self) -> bool:
-        """True if a lock is released as soon as its holder dies, which only local file systems do."""
+        """True if the lock is released as soon as its holder dies. This is the case only on local file systems."""
         return self._find_mount(self.path).type in LOCAL_FS_TYPES
 
     async def check(self) -> tuple[Problem, ...]:
@@ -193,7 +193,7 @@ class DirectoryStorage:
         return None
 
     def read_claim(self) -> tuple[StorageClaim, bool] | None:
-        """Read the record of the quorum storage's holder. Return it, and True if the storage was released.
+        """Read the file that records which node holds the quorum storage. Return (record, is_released).
 
         Return None if there is no record. May raise OSError and CorruptClaimBlock.
         """
@@ -212,7 +212,7 @@ class DirectoryStorage:
     def write_claim(self, claim: StorageClaim, *, yielded: bool, is_first: bool = False) -> None:
         """Write and fsync the file that records the holder of the quorum storage. May raise OSError.
 
-        A missing file is created only if `is_first` is True, because it can also mean that the storage was unmounted.
+        The file is created only if `is_first` is True. Later, a missing file may mean that the storage is unmounted.
         """
         flags = os.O_RDWR | os.O_NOFOLLOW | os.O_CLOEXEC | (os.O_CREAT if is_first else 0)
         descriptor = os.open(self.path / "claim", flags, 0o600)

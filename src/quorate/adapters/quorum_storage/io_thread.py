@@ -40,7 +40,7 @@ class StorageIoThread:
         return await self._result(asyncio.get_running_loop().run_in_executor(self._pool, work), limit_s)
 
     async def clean_up(self, work: Callable[[], object]) -> None:
-        """Queue `work` behind all earlier operations, even hung ones, and ignore storage errors.
+        """Queue the cleanup function `work` behind all earlier operations, even hung ones. Ignore storage errors.
 
         Return when `work` is done or the storage is unresponsive. Other operations fail while `work` hangs.
         """

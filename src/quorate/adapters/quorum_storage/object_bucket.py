@@ -68,7 +68,7 @@ class Bucket:
         timeout_s: float,
         max_requests: int,
     ) -> None:
-        """`credentials` loads the credentials, and may raise Refused. `max_requests` limits concurrency."""
+        """`credentials` is a callback that loads the credentials. `max_requests` limits concurrent requests."""
         self._address = address
         self._credentials = credentials
         self._timeout_s = timeout_s

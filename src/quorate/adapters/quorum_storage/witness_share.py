@@ -1,7 +1,7 @@
 """A tie-breaker record (light witness) on a mounted SMB or NFS share. File-sync services are not supported.
 
-Version n of the record is a directory `generation-n` with one file, and the highest version is the current one. To
-write a version, a node fills a temporary directory and renames it. Renaming onto a non-empty directory fails, so
+Version N of the record is the directory `generation-N`, and the highest version is the current one. To write a version,
+a node writes a file into a temporary directory and renames the directory. Renaming onto a non-empty directory fails, so
 exactly one of several concurrent writers wins, without locks.
 
 If the share's directory is missing, the witness counts as unreachable, not as empty.

@@ -153,7 +153,7 @@ def decode_sense(sense: bytes) -> tuple[int, int]:
 
 
 def check_scsi_status(response: ScsiResponse, what: str) -> bool:
-    """Return True if a SCSI command succeeded, and False after a transient error. Other errors raise ScsiError."""
+    """Return True if a SCSI command succeeded, or False on a transient error. Raise ScsiError on any other error."""
     match response.status:
         case ScsiStatus.GOOD:
             return True

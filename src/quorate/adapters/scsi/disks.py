@@ -29,7 +29,7 @@ class DiskPath(ScsiTransport, Protocol):
     """One I/O path from this machine to a (multipath) SCSI disk. All methods raise OSError."""
 
     def disable(self) -> None:
-        """Fail this multipath path for I/O, and wait for its pending writes. Reservation commands still work."""
+        """Mark this multipath path as failed, and wait for its pending writes. Reservation commands still work."""
         ...
 
     def enable(self) -> None:
@@ -167,7 +167,7 @@ class _OneOfPaths:
 # path that was failed on request, so it stays unused when its link returns. Marker files under /run record the paths
 # that Quorate disabled. They survive the process, and tell these paths from those that an administrator failed.
 class MultipathdClient:
-    """Fails and reinstates multipath paths, named like `sdb`, through multipathd. All methods raise OSError."""
+    """A multipathd client that disables and enables I/O paths, such as `sdb`. All methods may raise OSError."""
 
     def __init__(
         self, timeout_s: float, address: str = MULTIPATHD_SOCKET, markers: Path = DISABLED_PATHS_DIRECTORY

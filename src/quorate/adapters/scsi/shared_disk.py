@@ -1,10 +1,10 @@
 """Take and keep the SCSI persistent reservation of a shared disk for this node (decision 0264).
 
-A multipath disk accepts writes from every path with a registered key. Three rules keep a previous owner out:
+A multipath disk accepts writes from every path with a registered key. Three rules stop a previous owner from writing:
 
 1. A new owner removes all other keys before it writes.
-2. A node that is already using the disk disables a path for I/O before it registers its key on that path.
-3. The node re-enables the path only if it still holds the reservation. Any later owner then removes the key by rule 1.
+2. To add a path while using the disk, a node first disables I/O on that path, and then registers its key there.
+3. The node re-enables the path only if it still holds the reservation. Any later owner removes that key as well.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class SharedDisk:
         _try_each(self._working(), lambda path: path.enable())
 
     def verify_reservation(self, key: int) -> bool:
-        """Return True if `key` still holds the SCSI reservation. If so, register it on new multipath paths too."""
+        """Return True if `key` still holds the SCSI reservation. If so, also register `key` on new multipath paths."""
         try:
             if self._is_multipath:
                 self.renew(key, key)
@@ -75,7 +75,7 @@ class SharedDisk:
         return self.reservation().key == key
 
     def renew(self, key: int, new_key: int) -> None:
-        """Replace the reservation key `key` with `new_key`, also on multipath paths that have no key yet.
+        """Replace the reservation key `key` with `new_key`, and register `new_key` on multipath paths without a key.
 
         Raises ReservationConflict if `key` no longer holds the reservation.
         """
@@ -106,7 +106,7 @@ class SharedDisk:
             self.enable_paths()
 
     def enable_paths(self) -> None:
-        """Re-enable the multipath paths that had no reservation key. Call this only while this node is not writing."""
+        """Re-enable all multipath paths that this node disabled. Call this only while this node is not writing."""
         _try_each(self._paths, lambda path: path.enable())
 
     def _preempt_other_keys(self, key: int) -> bool:

@@ -1,4 +1,4 @@
-"""Start a worker process on demand. Kill it if a job times out or is cancelled, or after an idle timeout."""
+"""Start a worker process on demand. Kill the worker if it is idle too long, or its job times out or is cancelled."""
 
 from __future__ import annotations
 

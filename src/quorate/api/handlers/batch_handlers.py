@@ -240,8 +240,8 @@ def _with_change_index(number: int, problems: Iterable[Problem]) -> list[Problem
 def _all_met(view: ClusterView, parts: list[_BatchItem], done: list[ChangeResult]) -> WaitCondition:
     """Return a wait condition that is met when every change in a batch has taken effect.
 
-    If the client retried an already committed batch, the results in `done` are missing. Groups are then looked up by
-    name, and changes to other objects are reported as pending.
+    `done` holds the changes' results, and is incomplete if the client resent an already committed batch. In that case,
+    the condition finds groups by name, and reports changes to other objects as pending.
     """
     if len(done) != len(parts):
         parts = [part for part in parts if part.until not in {None, until_committed}]

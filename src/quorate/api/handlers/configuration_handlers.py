@@ -122,9 +122,9 @@ async def _plan_and_commit(
 
 
 async def _already_running(call: ApiCall[ConfigurationRequest], wanted: Configuration) -> dict[str, RunningProbeResult]:
-    """Return the nodes on which each new resource of a configuration file already runs, by `GROUP/NAME`.
+    """Find the nodes on which each new resource in a configuration file already runs. The keys are `GROUP/NAME`.
 
-    Groups that will stay offline are skipped, because during a migration the old cluster still runs them.
+    Groups that will stay offline are skipped: a cluster that the user is migrating from may still run them.
     """
     view, found = call.context.view, dict[str, RunningProbeResult]()
     for group_name, group in wanted.groups.items():
@@ -149,9 +149,9 @@ class _PlanOutdated(Exception):
 async def _plan(
     call: ApiCall[ConfigurationRequest], given: ApplyConfigInput, content: ParsedConfigurationFile
 ) -> Transaction[ChangeResult]:
-    """Return the transaction that applies the file. Raise Refused with all problems.
+    """Return the transaction that applies a configuration file. Raises Refused, listing all problems.
 
-    This takes seconds for hundreds of new groups, so a worker does it on a copy of the cache.
+    Planning can take seconds, so it runs in a worker process on a copy of the cluster state.
     """
     context = call.context
     lent = replace(

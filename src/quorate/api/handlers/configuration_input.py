@@ -27,10 +27,9 @@ _OWNERS: Final[dict[type[Value], str]] = {GroupEntry: "group", AlertReceiverEntr
 
 
 def read_configuration(text: str) -> tuple[Configuration, ParsedConfigurationFile]:
-    """Parse a configuration file. Return the configuration, and the raw data with line numbers and errors.
+    """Parse a configuration file. Return the typed configuration, and the raw data with line numbers and errors.
 
-    Invalid parts are left out of the configuration, so that the rest can still be checked. Raise Refused if an error
-    makes the rest of the file unreadable.
+    Invalid objects are omitted, so that the rest can still be checked. Raises Refused if parsing cannot continue.
     """
     content = parse_configuration_file(text)
     if not content.is_whole:

@@ -1,4 +1,4 @@
-"""API handlers for alert receivers, and a warning for configured file paths that are unsafe for root to use."""
+"""API handlers for alert receivers. Also adds warnings about file paths that are unsafe for root to use."""
 
 from __future__ import annotations
 

@@ -112,10 +112,10 @@ async def _query_nodes(
 async def check_systemd_unit(
     call: ApiCall[Any], new: ResourcePreflightRequest, violations: Sequence[Problem] = ()
 ) -> Sequence[Problem]:
-    """Return an error if no possible owner has a usable systemd unit for a new resource, else `violations`.
+    """Check that at least one possible owner has a usable systemd unit for a new resource.
 
-    `violations` are the results of validating the resource on this node. Other nodes are queried only if `violations`
-    has warnings, or if the resource restricts its possible owners.
+    `violations` are the problems that this node has already found. Return an error if no owner has the unit, otherwise
+    `violations`. The check is skipped if `violations` has errors, or if it is empty and any node may be the owner.
     """
     unit = unit_name_of_type(new.type)
     if not unit or has_errors(violations) or not (violations or new.possible_owners):
@@ -133,7 +133,7 @@ async def check_systemd_unit(
 
 
 async def find_already_running(call: ApiCall[Any], new: ResourcePreflightRequest) -> RunningProbeResult:
-    """Return the nodes on which a new resource is already running. Only types that must not run twice are probed."""
+    """Return the nodes on which a new resource already runs. Skip resource types that may run on several nodes."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.must_not_run_twice:
         return RunningProbeResult()

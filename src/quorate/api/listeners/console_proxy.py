@@ -1,7 +1,7 @@
 """The TLS proxy between browsers and this node's web console, which is started on demand.
 
 The daemon terminates TLS and relays the bytes to the console's Unix socket. So the console needs no private key, and a
-bug in the console cannot leak one. The proxy passes on the browser's address in the name of its client socket.
+bug in the console cannot leak one.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ class ConsoleProxy:
         self._unidentified = UnauthenticatedConnections(lambda: ())
 
     async def listen(self, endpoint: tuple[str, int], certificate: Path, key: Path) -> None:
-        """Listen on `endpoint` with this certificate. If already listening, switch to it. May raise OSError."""
+        """Listen on `endpoint` with this certificate, replacing any previous certificate. May raise OSError."""
         self._certificates[endpoint] = _browser_tls_context(certificate, key)
         if endpoint in self._servers:
             return
@@ -144,7 +144,7 @@ class ConsoleProxy:
             await asyncio.sleep(CONSOLE_START_POLL_S)
 
     async def _connect_once(self, address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """Connect to the console. The socket's name encodes the browser's address."""
+        """Connect to the web console, from a Unix socket whose name tells the console the browser's IP address."""
         link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
         try:
             link.bind(browser_socket_name(address, port, next(self._numbers)))

@@ -39,7 +39,7 @@ _IPV6_FREEBIND: Final = 78
 class UnauthenticatedConnections:
     """Tracks the connections, across all listening sockets, that have not presented a certificate.
 
-    `nodes` returns the addresses of the cluster's nodes. At the limit, connections from nodes are closed last.
+    The callback `nodes` returns the cluster nodes' addresses. Connections from these addresses are evicted last.
     """
 
     def __init__(self, nodes: Callable[[], Container[str]]) -> None:

@@ -30,7 +30,7 @@ DIALOG_MARGIN_COLUMNS: Final = 8
 
 
 def wrap_text(text: str, width: int) -> str:
-    """Wrap long lines. In a table row or list item, continuation lines align with the last column or the text."""
+    """Wrap long lines, with a hanging indent for table rows and list items."""
     found = list[str]()
     for line in text.splitlines():
         start = re.match(r"(?:.*\S {2,}| *- | *)", line)
@@ -115,7 +115,7 @@ class ActionMenu(Dialog[str]):
 class ChangeDialog(Dialog[ChangeResponse | None]):
     """A dialog that previews an action, and executes it if the user confirms.
 
-    If the predicted effects have changed meanwhile, the dialog shows the new preview instead of executing the action.
+    If the preview is outdated when the user confirms, the dialog shows a new preview and executes nothing.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [

@@ -1,7 +1,7 @@
 """Fetches the cluster state for `quorate top` in the background.
 
-Each cluster event triggers a full refresh. In between, a small request checks every second that the data is still
-current. The screen shows the time since the last successful check.
+Each cluster event triggers a full refresh. Between events, a small request checks once per second that the displayed
+state is still current.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ class ClusterFeed:
         return summarize(status, me, forecast, known.incidents, clock)
 
     async def run(self) -> None:
-        """Keep fetching the cluster's state, events and predicted effects of failures, until canceled."""
+        """Keep fetching the cluster's state, its events and its failover forecast, until canceled."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._refresh_loop())
             tasks.create_task(self._forecast_loop())

@@ -89,7 +89,7 @@ def build_rows(summary: ClusterSummary, scope: ViewScope, text: str) -> tuple[Ro
 
 
 def badge_cell(sign: Badge) -> Cell:
-    """Return a table cell with a state's icon and label."""
+    """Build a table cell that shows a state as an icon and a label."""
     character, style = STATE_ICONS[sign[0]]
     return Cell(f"{character} {sign[1]}", style, is_quiet=sign[0] == "on")
 

@@ -1,8 +1,7 @@
 """Create a backup of the cluster database (behaviours 02 §9.1).
 
-A backup is one linearizable read of the whole database, so it includes every change that was acknowledged before. The
-web console's passwords and sessions are left out, so that a leaked backup cannot be used to crack passwords. The
-archive is packed in a thread, because a daemon whose event loop is blocked would count as hung.
+A backup is one linearizable read of the whole database, so it includes every acknowledged change. The web console's
+password hashes and sessions are left out, so that a leaked backup cannot be used to crack passwords.
 """
 
 from __future__ import annotations
@@ -44,8 +43,8 @@ async def take_backup(
 ) -> BackupArchive:
     """Return the whole cluster database as an archive. May raise Refused or TemporarilyRefused.
 
-    Secrets are encrypted with `keys`, which scrypt derived from the passphrase with the parameters `kdf_parameters`.
-    Without `keys`, secret values are omitted.
+    Secrets are encrypted with `keys`, or omitted if `keys` is None. `kdf_parameters` are the scrypt parameters that
+    were used to derive `keys` from the passphrase.
     """
     cluster = cluster_record(context.view).record
     snapshot = await read_store(context, prefixes=("",), timeout_s=BACKUP_READ_TIMEOUT_S)

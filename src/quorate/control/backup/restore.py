@@ -165,7 +165,7 @@ def _read(data: bytes, types: TypeCatalogue) -> tuple[Backup, BackupContents, li
 
 
 def _other_nodes_up_problems(context: Context) -> list[Problem]:
-    """Return an error that asks for `--yes` if other nodes are up, since the restore affects them too."""
+    """Return an error if other nodes are up. The user must then confirm the restore with `--yes`."""
     others = [node_name(context.view, node) for node in sorted(context.view.authority.up()) if node != context.node]
     return [error("cluster_node_up", where="cluster", override="--yes", nodes=", ".join(others))] if others else []
 
@@ -189,7 +189,7 @@ def _was_stopped(view: ClusterView, group: str, previous: GroupIntent) -> bool:
 async def _take_offline(
     context: Context, previous: list[tuple[GroupSpec, GroupIntent]], author: str, reason: str
 ) -> None:
-    """Stop the groups in `previous`. If any stop fails, give all of them their previous desired states back."""
+    """Stop the groups listed in `previous`. If any stop fails, revert every group's desired state."""
     try:
         for group, _ in previous:
             await _stop(context, group, new_change_context(context, author, reason))

@@ -146,9 +146,9 @@ def read_contents(backup: Backup, problems: list[Problem]) -> BackupContents:
 def translate_node_numbers(
     view: ClusterView, wanted: BackupContents, backup: Backup, map_nodes: Mapping[str, str], problems: list[Problem]
 ) -> None:
-    """Replace the node numbers of the backup by the numbers that the same nodes have in this cluster.
+    """Replace the backup's node numbers with the numbers that the same nodes have in this cluster.
 
-    Adds a problem for each node of the backup that this cluster does not have.
+    Append to `problems` for each node that is in the backup, but not in this cluster.
     """
     numbers = _node_number_mapping(view, backup, wanted.nodes, map_nodes, problems)
     names = {spec.node: spec.name for spec in wanted.nodes}
@@ -181,7 +181,7 @@ def translate_node_numbers(
 def _renumber_nodes(
     wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str], problems: list[Problem]
 ) -> None:
-    """Renumber the backup's nodes. If two get the same number, keep the one that the user mapped explicitly."""
+    """Renumber the backup's nodes. If two get the same number, an explicit mapping by the user wins."""
     kept = dict[int, NodeSpec]()
     for spec in sorted(wanted.nodes, key=lambda spec: spec.name.casefold() not in mapped):
         if spec.node in numbers and numbers[spec.node] not in kept:
@@ -199,7 +199,7 @@ def _renumber_nodes(
 def _renumber_fence_plugs(
     wanted: BackupContents, numbers: Mapping[int, int], names: Mapping[int, str], problems: list[Problem]
 ) -> None:
-    """Renumber the nodes in each fence device's node-to-plug map. Drop unknown nodes, and then unused devices."""
+    """Renumber the nodes in each fence device's plug map. Drop unknown nodes, and devices left without any."""
     for key, device in list(wanted.fences.items()):
         nodes = tuple(int(node) for node in device.plugs)
         plugs = {str(numbers[node]): device.plugs[str(node)] for node in nodes if node in numbers}
@@ -282,9 +282,9 @@ def _require(is_valid: bool, key: str, what: str) -> None:
 
 
 def _checked_id(key: str, prefix: str, own: str) -> str:
-    """Return the id of an object from its store key.
+    """Return the object id `own` after checking that it is well-formed and matches the store key.
 
-    Raises CorruptData if the record has a different or malformed id, because ids become parts of other keys.
+    Raises CorruptData otherwise. The check is needed because ids are used to build other keys.
     """
     if key != prefix + own or not _ID.fullmatch(own):
         raise CorruptData(key, f"it contains the record of {own!r}")

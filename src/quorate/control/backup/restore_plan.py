@@ -1,12 +1,10 @@
 """Compute what a restore must change, and build the transactions for it (behaviours 02 §9.1).
 
-The differences between cluster and backup are split into atomic change sets, mostly one per group. Each transaction
-contains as many change sets as fit. The differences are recomputed before each transaction, so an interrupted restore
-can simply be run again. A group that differs from the backup must be offline, and the transaction fails if someone
-starts the group meanwhile.
+The differences between the cluster and the backup are split into atomic change sets, typically one per group. They are
+recomputed before each transaction, so an interrupted restore can be run again. A group must be offline while the
+restore changes it.
 
-A restore only adds ordinary writes: it never rolls back the store's revision, and never changes cluster membership or
-leadership (decision 0071).
+A restore never rolls back the store's revision, and never changes cluster membership or leadership (decision 0071).
 """
 
 from __future__ import annotations
@@ -78,7 +76,7 @@ def find_differences(
 ) -> list[RestoreChangeSet]:
     """Return a change set for each object that differs between the cluster and the backup.
 
-    Removed groups come first, because their names become free for other groups.
+    Group deletions come first in the list, so that other groups can reuse the names.
     """
     kept_names = {keys.name_index_key("group", spec.name) for spec in wanted.groups.values()}
     removed_groups = sorted(group for group in view.stored_groups if group not in wanted.groups)
@@ -122,7 +120,7 @@ def groups_left_offline(view: ClusterView, found: list[RestoreChangeSet]) -> lis
 def resource_deletion_problems(view: ClusterView, found: list[RestoreChangeSet]) -> list[Problem]:
     """Return the problems that prevent the restore from deleting resources that are not in the backup.
 
-    The commands that delete resources have the same rule (RS-07).
+    The conditions are the same as for `quorate resource delete`.
     """
     return deletion_problems(view, [resource for unit in found for resource in unit.deleted])
 
@@ -130,7 +128,7 @@ def resource_deletion_problems(view: ClusterView, found: list[RestoreChangeSet])
 def cluster_setting_problems(view: ClusterView, wanted: BackupContents) -> list[Problem]:
     """Validate the cluster settings and networks in the backup, and return the problems.
 
-    A warning is included for each network that this cluster lacks, or whose role differs (roles are not restored).
+    Warn about each network that is missing in this cluster or has a different role, because roles are not restored.
     """
     problems: list[Problem] = []
     if wanted.cluster is not None:
@@ -284,7 +282,7 @@ def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: Backup
 
 
 def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
-    """Return a change set for each group set that differs. Groups can stay online: sets affect only start order."""
+    """Return a change set for each group set that differs from the backup. Its groups need not stop."""
     found = []
     kept_names = {keys.name_index_key("set", spec.name) for spec in wanted.sets.values()}
     for own in sorted({*wanted.sets, *view.sets}):
@@ -322,7 +320,7 @@ def _changed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreCha
 
 
 def _removed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
-    """Return change sets that unregister each resource type which the backup neither contains nor uses (RT-02)."""
+    """Return change sets that unregister the resource types that the backup neither contains nor uses."""
     kept = wanted.types.keys() | {spec.type for spec in wanted.resources.values()}
     return [
         RestoreChangeSet(
@@ -344,10 +342,7 @@ def _named_objects(
     wanted: Mapping[str, N],
     damaged: Container[str],
 ) -> list[RestoreChangeSet]:
-    """Return a change set for each fence device, alert receiver or check that differs from the backup.
-
-    A fence agent call that is in progress continues.
-    """
+    """Return a change set for each fence device, alert receiver or node check that differs from the backup."""
     found = []
     for key in sorted({*wanted, *(prefix + name for name in current)}):
         known, one = current.get(key.removeprefix(prefix)), wanted.get(key)
@@ -365,7 +360,7 @@ def _named_objects(
 
 
 def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
-    """Return one change set for all differing nodes and fault domains, since their records refer to each other."""
+    """Return one change set for all nodes and fault domains that differ. Their records refer to each other."""
     unit = RestoreChangeSet()
     for current, restored in changed_node_specs(view, wanted):
         key = f"{keys.SPEC_NODE}{current.node}"

@@ -81,12 +81,11 @@ def restore_secrets(
 ) -> list[Problem]:
     """Re-encrypt the secrets in the backup contents `wanted` with this cluster's keys.
 
-    A secret that cannot be decrypted keeps its current value in the cluster. But if the backup changes where a fence
-    device or alert receiver connects to, the current value is dropped, so that it cannot leak. Return a warning for
-    each secret that must be set again, and an error if the passphrase is wrong.
+    A secret that cannot be decrypted keeps its current value. That value is dropped, however, if the backup changes the
+    target of the fence device or alert receiver. Otherwise the secret could leak to the new target.
 
-    A preview (dry run) never compares secret values, because a crafted backup could then be used to test guesses. It
-    compares the ids of the changes that set the secrets instead.
+    Return a warning for each secret that must be set again, and an error if the passphrase is wrong. With `preview`,
+    secret values are never compared, so that a crafted backup cannot be used to guess them.
     """
     problems: list[Problem] = []
     after = wanted.as_view()

@@ -1,7 +1,7 @@
 """Show a node's on-disk snapshot of the cluster database, without a running cluster (decision 0075).
 
-The snapshot has the format of a backup archive, and is rejected if any part is corrupt. It may be stale, so it is only
-displayed, with its age, and never used for decisions.
+The snapshot has the format of a backup archive, and is rejected if any part is corrupt. A snapshot may be stale, so the
+cluster never bases decisions on it.
 """
 
 from __future__ import annotations

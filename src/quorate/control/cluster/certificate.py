@@ -44,8 +44,9 @@ def subject_alt_names(view: ClusterView) -> tuple[str, ...]:
 def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
     """Return True if the cluster must issue a new TLS certificate for its virtual IP.
 
-    That is the case if the certificate is missing, lacks a name or expires soon. It is also the case after a key
-    rotation, because an evicted node may know the private key. A user-supplied certificate is never replaced.
+    That is the case if the certificate is missing, expires soon, or lacks a required subject alternative name. It is
+    also the case after a key rotation, because an evicted node may know the private key. A user-supplied certificate is
+    never replaced.
     """
     wanted, known = subject_alt_names(view), view.cluster_certificate
     if not wanted or key_rotation_outcome(view) != "done":

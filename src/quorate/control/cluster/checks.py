@@ -84,7 +84,7 @@ def node_check_problems(spec: CheckSpec) -> list[Problem]:
 def change_check(
     view: ClusterView, name: str, request: CheckChange, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Change a node health check. Nodes discard their previous results, which by itself moves no group."""
+    """Change a node health check. Nodes discard its earlier results, but this does not trigger a failover."""
     spec = find_check(view, name)
     changed = replace(spec, **node_check_settings(request))
     if problems := node_check_problems(changed):

@@ -1,7 +1,6 @@
 """Manage the virtual IP and DNS name of the cluster itself (behaviours 01 §6 and §11, decision 0174).
 
-Both are resources of the "core group". This is an ordinary group that starts before all others, but does not delay
-them.
+Both are resources in the core group. The cluster starts this group first, but other groups do not wait for it.
 """
 
 from __future__ import annotations

@@ -129,7 +129,7 @@ def delete_fault_domain(view: ClusterView, name: str, change_context: ChangeCont
 def import_fault_domains(
     view: ClusterView, request: FaultDomainList, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Replace all fault domains with an exported list. Nodes that it omits are left without a fault domain."""
+    """Replace all fault domains with an imported list. Nodes missing from the list get no fault domain."""
     problems: list[Problem] = []
     domains: dict[str, FaultDomain] = {}
     places = dict.fromkeys(view.nodes, "")
@@ -175,7 +175,7 @@ def _import_warnings(view: ClusterView, domains: FaultDomainsByName, places: Fau
 def restore_fault_domains(
     view: ClusterView, wanted: FaultDomainTree, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Revert the fault domain tree to `wanted`. Each node stays in the site, rack or chassis that directly holds it."""
+    """Revert the fault domain tree to `wanted`. Each node keeps its innermost fault domain."""
     domains = {**fault_domains(view), **wanted.domains}
     return _build_transaction(
         view, domains, wanted.domains, _innermost_domains(view), change_context, "set", "fault domains"
@@ -187,7 +187,7 @@ def _innermost_domains(view: ClusterView) -> dict[int, str]:
 
 
 def _persistent_domains(view: ClusterView, domains: FaultDomainsByName, changed: str = "") -> FaultDomainsByName:
-    """Return the fault domains to keep even if empty: those already stored, and `changed` with its ancestors."""
+    """Return the fault domains to store: those already stored, plus the domain `changed` and its ancestors."""
     stay = configured_domains(view).domains.keys() | {one.name.casefold() for one in domain_path(domains, changed)}
     return {key: one for key, one in domains.items() if key in stay}
 

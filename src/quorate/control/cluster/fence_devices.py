@@ -96,7 +96,7 @@ def create_device(
 
 
 def device_problems(request: NewFenceDevice | FenceDevice) -> list[Problem]:
-    """Validate the settings of a fence device that do not depend on the cluster's nodes."""
+    """Validate a fence device's settings, except those that refer to nodes. Return the problems."""
     problems = name_problems(request.name, "name")
     if not is_fence_agent_name(request.agent):
         problems.append(error("fence_agent_form", where="agent", agent=quote_name(request.agent)))
@@ -161,7 +161,7 @@ def _plugs_by_number(view: ClusterView, plugs: Mapping[str, str], problems: list
 
 
 def delete_device(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Delete a fence device. A call of its fence agent that is in progress continues."""
+    """Delete a fence device. A fencing operation that has already started is not canceled."""
     device = find_device(view, name)
     key = _key(device.name)
     known = view.fence_devices[device.name.casefold()]

@@ -1,7 +1,7 @@
 """Validate the heartbeat settings of a cluster (behaviours 02 §4.1, design §4).
 
-The heartbeat interval and the allowed number of missed heartbeats default to the cluster's timing profile (a preset). A
-change is refused if the lease would be too short for the resulting timings between any two nodes.
+The settings are the heartbeat interval and the allowed number of missed heartbeats. A change is refused if the lease
+would be too short for the new settings.
 """
 
 from __future__ import annotations
@@ -48,9 +48,9 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
 
 
 def with_previous_timing_profile(previous: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
-    """Return the `changed` cluster spec. If the timing profile changes, keep the old one in `settled_profile`.
+    """Return the `changed` cluster spec, with the previous timing profile saved in `settled_profile`.
 
-    `settled_profile` is the profile that etcd still runs with. Only clusters from older releases lack this value.
+    That field names the profile that etcd still uses. It is set only if it was empty and the profile changes.
     """
     if changed.profile == previous.profile or previous.settled_profile:
         return changed

@@ -1,4 +1,4 @@
-"""Commands that change the properties, name and functional level of the cluster (behaviours 02 §2 and 3, 05 §1)."""
+"""Commands that change the cluster's properties, name and compatibility version (behaviours 02 §2, §3)."""
 
 from __future__ import annotations
 
@@ -68,9 +68,9 @@ def change_cluster(
 
 
 def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Resume automatic failover, which the cluster pauses when too many nodes have been declared down.
+    """Resume automatic failover. The cluster pauses it when too many nodes have been declared down.
 
-    The count of nodes that were declared down starts again at zero.
+    This resets the count of such nodes to zero.
     """
     known = cluster_record(view)
     done = ChangeResult(id=known.record.id, name=known.record.name)

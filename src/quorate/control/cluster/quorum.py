@@ -1,6 +1,6 @@
 """Set the quorum model, and the witness or shared storage that it uses (behaviours 02 §8).
 
-The command only writes the desired settings. The coordinator (leader) node then adjusts the votes: `core.quorum.votes`.
+The command only writes the desired settings. The coordinator node then adjusts the votes (see `core.quorum.votes`).
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ QUORUM_MODELS: Final[tuple[QuorumModel, ...]] = get_args(QuorumModel)
 def set_quorum(
     view: ClusterView, request: QuorumRequest, storage_problems: tuple[Problem, ...], change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Write the desired quorum settings. Raises Refused with everything that prevents the change.
+    """Write the desired quorum settings. Raises Refused with all problems that prevent the change.
 
-    `storage_problems` are the problems that the node handling the request found with the requested quorum storage.
+    `storage_problems` are the results of the caller's test of the requested quorum storage.
     """
     previous = view.quorum_spec
     problems = [*storage_problems]

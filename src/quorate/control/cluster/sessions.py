@@ -1,9 +1,9 @@
-"""Set passwords for the web console, and create and end its sessions.
+"""Set passwords for the web console, and create and end console sessions.
 
-Every node knows all sessions, so users stay signed in when the cluster's virtual IP moves to another node.
+Sessions are replicated to all nodes, so users stay signed in when the cluster's virtual IP moves.
 
-Each session or sign-in link records which password, certificate or node granted access. Revoking that credential
-invalidates the session or link, even if its record is not deleted (decision 0224).
+Each session or sign-in link records the credential that granted access, such as a password or certificate. Revoking the
+credential invalidates the session or link (decision 0224).
 """
 
 from __future__ import annotations
@@ -56,8 +56,8 @@ def set_password(
 ) -> Transaction[ChangeResult]:
     """Set a user's console password and role, and end all of the user's sessions.
 
-    If `role` is empty, keep the role of the current password. A user without a password gets the role of the user's
-    certificates, provided that they all have the same role.
+    If `role` is empty, the user keeps the current role. For a first password, the role is taken from the user's
+    certificates, which must all agree.
     """
     problems, current = name_problems(name, "name"), view.passwords.get(name.casefold())
     if not role:
@@ -114,7 +114,7 @@ def create_session(view: ClusterView, session: str, record: ConsoleSession) -> T
 
 
 def sessions_to_delete(current: Mapping[str, ConsoleSession], new: ConsoleSession, valid: Container[str]) -> list[str]:
-    """Return the sessions to delete at a sign-in: the user's oldest ones beyond the limit, and all invalid ones."""
+    """Return the sessions to delete at a sign-in: all invalid ones, and the user's oldest if over the limit."""
     ended = {own for own, record in current.items() if not _is_valid(record, valid, new.began_s)}
     same = [own for own, record in current.items() if own not in ended and _belongs_to_user(record, new.name)]
     same.sort(key=lambda own: -current[own].began_s)
@@ -130,7 +130,7 @@ def new_session(name: str, role: RoleName, credential: str, source: str, now_s: 
 
 
 def extend_session(session: ConsoleSession, now_s: float) -> ConsoleSession | None:
-    """Return the session with its idle timeout renewed, or None if it is too soon or not an administrator's."""
+    """Return an administrator's session with a later expiry. Return None for other roles, or if not yet due."""
     until_s = min(now_s + SESSION_IDLE_TIMEOUT_S, session.began_s + SESSION_TTL_S)
     if session.role != "administrator" or until_s < session.until_s + SESSION_EXTEND_INTERVAL_S:
         return None

@@ -1,8 +1,8 @@
-"""Stop the whole cluster (`cluster stop`), or destroy it (`cluster destroy`) (behaviours 02 §3.2, §3.3).
+"""The commands `cluster stop` and `cluster destroy` (behaviours 02 §3.2, §3.3).
 
-One transaction tells all running nodes to stop, so no group fails over. Each node waits for the others before it exits,
-so that the store keeps its quorum until all have recorded their stop. After `cluster destroy`, each node also archives
-its files.
+One transaction tells all running nodes to stop, so no group fails over. Each node exits only after all nodes have
+recorded their stop, because the store needs a quorum until then. After `cluster destroy`, each node also archives its
+files.
 """
 
 from __future__ import annotations

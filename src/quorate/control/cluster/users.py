@@ -95,10 +95,9 @@ def issue_certificate(
 def renew_certificate(
     view: ClusterView, caller: Caller, key_hash: str | None, change_context: ChangeContext
 ) -> Transaction[UserCertificate]:
-    """Renew the caller's certificate, for as many days as it was originally issued.
+    """Renew the caller's certificate, with the same validity period as before.
 
-    A second renewal within a day changes nothing. Otherwise a user could flood the size-limited change history with
-    renewals.
+    A second renewal within a day changes nothing, so that a user cannot flood the change history with renewals.
     """
     if key_hash is None:
         raise Refused([error("certificate_request_bad", where="certificate_request")])
@@ -188,8 +187,7 @@ def list_users(context: ReadContext) -> UserList:
 def certificate_expiry_warnings(view: ClusterView, now_s: float) -> list[Problem]:
     """Return a warning for each user whose access has expired or will expire soon.
 
-    A certificate is ignored if the user has one that is valid for longer. The old certificate is harmless, and revoking
-    the user to remove it would also revoke the valid one.
+    An expiring certificate causes no warning if the user has another one that is valid for longer.
     """
     records = sorted((known.record for known in view.users.values()), key=lambda record: record.expires_s)
     last = {record.name.casefold(): record for record in records}

@@ -73,7 +73,7 @@ def apply_configuration(
 
 
 def _guarded(view: ClusterView, change: Transaction[ChangeResult]) -> Transaction[ChangeResult]:
-    """Make the transaction fail if any spec that it writes has changed since `view` was read."""
+    """Make the transaction fail if a record that it writes has changed since `view` was read."""
     known = {each.key for each in change.guards}
     found = {write.key for write in change.writes if spec_class_of(write.key) is not None} - known
     return replace(
@@ -114,7 +114,7 @@ def validate_resource_properties(
 
 
 def _run_commands(view: ClusterView, given: ApplyConfigInput, change_context: ChangeContext) -> ApplyCommandRunner:
-    """Run the commands that apply the file. Objects are created first and deleted last, so references resolve."""
+    """Run the commands that apply the file. Creations run first and deletions last, to keep references valid."""
     commands = ApplyCommandRunner(view, given, change_context)
     _check_duplicate_names(commands)
     _change_settings(commands)

@@ -1,7 +1,6 @@
 """Translate a configuration file into ordinary commands, and run them in sequence on a copy of the cluster state.
 
-So each change is validated as if an administrator had made it by hand. The writes and problems of all commands are
-collected, but nothing is committed here.
+Each change is thus validated like a manual change. This module collects the writes and problems, but commits nothing.
 """
 
 from __future__ import annotations
@@ -87,7 +86,7 @@ class ApplyCommandRunner:
         return True
 
     def create(self, name: str, path: str, command: Callable[..., Transaction[ChangeResult]], *given: object) -> bool:
-        """Run a command that creates the object `name`. If refused, suppress later errors that `name` is unknown."""
+        """Run a command that creates object `name`. If that fails, suppress follow-up "unknown name" errors."""
         if self.run(path, command, *given):
             return True
         self._failed.add(name)
@@ -129,7 +128,7 @@ class ApplyCommandRunner:
         }
 
     def supplied_secrets(self, name: str, listed: Iterable[str]) -> dict[str, str]:
-        """Return the values that the user supplied for an object's `listed` secrets (the first line of each)."""
+        """Return the user-supplied values of the secrets `listed` for object `name`. Only first lines are used."""
         given = self.given.secrets.get(name, {})
         return {own: given[own][0] for own in listed if own in given}
 
@@ -142,7 +141,7 @@ class ApplyCommandRunner:
 
 
 def reset_omitted_settings(kind: PropertySchema, settings: Settings) -> Settings:
-    """Return the settings with None for every missing property, which resets it to its default."""
+    """Return the settings with None added for each omitted property. None means: reset to the default."""
     given = {found.name for name in settings if (found := find_common_property(kind.settable, name)) is not None}
     return {d.name: None for d in kind.settable if d.name not in given} | settings
 

@@ -1,4 +1,4 @@
-"""Delete the objects that belong to a configuration file (by `managed_by` label), but are no longer in it."""
+"""Delete objects that were removed from the configuration file that manages them."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def prune_unlisted_objects(commands: ApplyCommandRunner) -> None:
-    """Delete objects that have the configuration file's `managed_by` label, if any, but are not in the file."""
+    """Delete the objects that carry the configuration file's `managed_by` label, but are not in the file."""
     wanted, view = commands.given.wanted, commands.view
     if not wanted.managed_by or not commands.given.is_complete:
         return

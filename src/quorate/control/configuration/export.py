@@ -1,6 +1,6 @@
 """Export the current configuration as a configuration file, without default values and secret values.
 
-Applying a fresh export changes nothing, because `control.configuration.apply` compares files with this same export.
+Applying a freshly exported file to the same cluster changes nothing.
 """
 
 from __future__ import annotations
@@ -139,7 +139,7 @@ def export_group(view: ClusterView, spec: GroupSpec) -> GroupEntry:
 
 
 def export_resource(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> ResourceEntry:
-    """Return a resource's entry for a configuration file. Its type's defaults are omitted if the type is known."""
+    """Return a resource's entry for a configuration file. Omit default values if the resource type is known."""
     manifest = types.find(spec.type)
     names = {own: known.name for own, known in view.resources_of.get(spec.group, {}).items()}
     return ResourceEntry(

@@ -1,4 +1,4 @@
-"""Create and change the checks, groups, group sets, fence devices and alert receivers of a configuration file."""
+"""Apply the node checks, groups, group sets, fence devices and alert receivers in a configuration file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Create and change the resources of a configuration file."""
+"""Create or update the resources that a configuration file lists."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
-"""Derive events from configuration changes, such as a created object or a changed property (PP-12).
+"""Derive events from configuration changes, such as a created object or a changed property.
 
-`SpecEventDetector` remembers the last version of every spec (an object's configuration record), and compares each new
-version with it.
+`SpecEventDetector` compares each object's configuration record with the previous version of that record.
 """
 
 from __future__ import annotations

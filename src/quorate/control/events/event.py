@@ -13,11 +13,11 @@ EventData: TypeAlias = Mapping[str, str | int]
 
 
 class ClusterEvent(NamedTuple):
-    """Something that happened in the cluster.
+    """An event in the cluster, such as a node failure.
 
-    `code` selects a text template in the message catalog. `name` is the name of the affected object, and `data` holds
-    machine-readable details. Both fill the template's placeholders. `params` holds values for the text only, which
-    override `data`: for example, a node's name instead of its number.
+    `code` selects a text template in the message catalog. `name` is the name of the affected object. `data` holds
+    machine-readable details. `params` overrides values of `data` in the text only, for example to show a node's name
+    instead of its number.
     """
 
     code: str

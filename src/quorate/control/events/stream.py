@@ -1,9 +1,8 @@
 """Buffer a node's recent events for subscribers, who can resume after a disconnect (design §7).
 
-A subscriber resumes with the id of its last event. If that event is still in the buffer, the subscriber misses nothing.
-Otherwise, for example after a daemon restart or if the subscriber is too slow, it first gets a `reconnected` event.
-This event means that events may have been lost, and that the subscriber must reread the cluster state (behaviours 06
-A-13).
+A subscriber resumes by giving the id of the last event that it received. If that event is no longer in the buffer, the
+subscriber first gets a `reconnected` event. Events may then have been lost, so the subscriber must reread the cluster
+state (behaviours 06 A-13).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Warn that systemd units managed by the cluster stay blocked on a machine that leaves it (decision 0207)."""
+"""Warn that a machine that leaves the cluster still cannot start cluster-managed units (decision 0207)."""
 
 from __future__ import annotations
 
@@ -9,6 +9,6 @@ from quorate.model.text.formatting import join_names
 
 
 def blocked_unit_warnings(view: ClusterView, machines: str) -> list[Problem]:
-    """Warn that the cluster's systemd units, if any, stay blocked from starting on `machines`, which are leaving."""
+    """Return a warning that the cluster-managed systemd units cannot start on `machines` after they leave."""
     units = sorted(units_of(known.record for known in view.stored_resources.values()))
     return [warning("units_stay_blocked", where="node", machines=machines, units=join_names(units))] if units else []

@@ -1,7 +1,7 @@
-"""Enforce two limits on each API request: which resource types it may load, and no writes after a revocation.
+"""Enforce the caller's permissions throughout an API request.
 
-Each request gets wrappers of the resource type catalog and of the store that enforce these limits, so no handler can
-forget them.
+Only administrators may load arbitrary resource types, and writes fail once the caller's access is revoked. Wrappers
+around the type catalog and the store enforce both rules for all request handlers.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class _RestrictedTypeCatalog:
         return "only an administrator can make a node run code"
 
     def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
-        """Return None without validating. Validation runs agents as root, so it is only for administrators' input."""
+        """Skip validation and return None. It would run agents as root on a non-administrator's input."""
         del type_name, name, values
         return None
 

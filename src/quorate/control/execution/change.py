@@ -1,8 +1,8 @@
 """The `Transaction` that a command returns: preconditions (guards), writes to the store, and a result.
 
 A command is a pure function of the cached cluster state, its input and a `ChangeContext`. It returns a `Transaction`,
-or raises Refused with all problems. `control.execution.executor` commits the transaction, and reruns the command after
-a conflict. So that every run uses the same ids, a command takes new ids only from the `ChangeContext`.
+or raises Refused. After a write conflict, `control.execution.executor` reruns the command. New object ids must come
+from the `ChangeContext`, so that a rerun uses the same ids.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ def no_change(result: A) -> Transaction[A]:
 def with_audit(
     change: Transaction[ChangeResult], change_context: ChangeContext, verb: str, kind: str, detail: str = ""
 ) -> Transaction[ChangeResult]:
-    """Return the transaction with an audit record added, about the object named in the transaction's result."""
+    """Return the transaction with an audit record added for the object that `change.result` names."""
     done = change.result
     return with_audit_record(
         change,
@@ -116,8 +116,8 @@ def with_audit_record(
 ) -> Transaction[A]:
     """Return the transaction with an audit record added.
 
-    The transaction commits only if this record does not exist yet. So it is applied at most once, however often it is
-    sent, and the record proves that it was committed.
+    The transaction commits only if the audit record does not exist yet. So a resent transaction is never applied twice,
+    and the record is proof of the commit.
     """
     key = keys.AUDIT + change_context.audit_id
     record = AuditRecord(

@@ -1,7 +1,7 @@
 """Record the old and new values of each configuration change, so that it can be reverted (decision 0072).
 
-`with_undo_record` adds a record with these values to the transaction that makes the change. The old values come from
-the node's cache. The transaction fails if the store has newer ones, so the record shows exactly what was replaced.
+The record is written in the same transaction as the change. The old values come from the node's cache, so the
+transaction fails if the cache was stale.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def audit_id(change: Transaction[A]) -> str:
 
 
 def with_undo_record(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
-    """Return the transaction with a history record added: the old and new values of the specs that it changes."""
+    """Return the transaction with an undo record added, which holds the old and new configuration values."""
     own = audit_id(change)
     if not own:
         return change

@@ -54,7 +54,7 @@ class TransactionBuilder(MutableState):
         self.view.apply_writes(values)
 
     def build(self, result: ChangeResult) -> Transaction[ChangeResult]:
-        """Return the combined transaction, without warnings about health checks that a later command has fixed."""
+        """Return the combined transaction. Drop health check warnings that later commands have made obsolete."""
         stale = {
             one.what
             for before in self.previous_resources.values()

@@ -134,12 +134,12 @@ class Context(ReadContext, Protocol):
     async def newest_witness_log(self, log: RaftLogPosition, *, save: bool) -> RaftLogPosition:
         """Return the highest Raft log position that this node has recorded for the witness host's etcd member.
 
-        `log` is the position that the witness host reports now. If `save` is True, this node records `log`.
+        `log` is the position that the witness host reports now. It is recorded only if `save` is True.
         """
 
     @property
     def prevents_quorum(self) -> bool:
-        """Return True if this node was started in a mode in which it may join a running cluster, but not form one."""
+        """Return True if this node was started with `--prevent-quorum`: it may join a cluster, but not form one."""
 
     @property
     def console_port(self) -> int:
@@ -182,6 +182,6 @@ class CertificateIssuer(Protocol):
     def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyRotationProgress]:
         """Sign the certificate of a witness host.
 
-        Return that certificate and the node CA certificates, both in PEM format, and this node's progress in the
-        current key rotation.
+        Return the signed certificate, the node CA's certificates, and this node's key rotation progress. All
+        certificates are in PEM format.
         """

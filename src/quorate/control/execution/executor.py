@@ -1,7 +1,7 @@
 """Commit a command's transaction to the store. On a conflict, rerun the command on the newer cluster state.
 
 Every transaction creates a unique audit record, and fails if that record exists. So a transaction with an unknown
-outcome can safely be resent (design §4 rule 8).
+outcome can safely be resent (design §4, rule 8).
 """
 
 from __future__ import annotations
@@ -120,10 +120,10 @@ def changed_view(view: ClusterView, change: Transaction[A]) -> ClusterView:
 
 
 def with_config_unchanged_guard(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
-    """Serialize configuration changes: make the transaction fail if any spec has changed since `view`.
+    """Make the transaction fail if any configuration record has changed since `view` was read.
 
-    This is needed because rules such as "no two databases share a directory" span objects that the transaction does not
-    write.
+    This serializes configuration changes. It protects rules that span several objects, such as "no two databases share
+    a directory".
     """
     written = {write.key for write in change.writes}
     if keys.LAST_SPEC_WRITE in written or not any(key.startswith(keys.SPEC) for key in written):
@@ -221,10 +221,10 @@ async def _execute(
 
 
 def guards_for_corrupt_records(view: ClusterView, guards: Iterable[Guard]) -> tuple[Guard, ...]:
-    """Return the transaction guards (preconditions), adjusted so that corrupt records can be overwritten.
+    """Return the transaction guards (preconditions), adjusted to allow overwriting corrupt records.
 
-    The cache skips a corrupt record, so a guard built from the cache would always fail. Such a guard is replaced by one
-    that expects the corrupt record's revision.
+    The cache omits corrupt records, so a guard built from the cache would always fail for them. The adjusted guard
+    expects the corrupt record's actual revision.
     """
     revisions = ((g, view.corrupt_revision(g.key)) for g in guards)
     return tuple(g if revision is None else KeyUnchanged(g.key, revision) for g, revision in revisions)

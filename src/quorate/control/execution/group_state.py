@@ -30,10 +30,10 @@ _STATES_BY_ACTIVITY = ("unable_to_stop", "online", "starting", "stopping", "fail
 
 
 def resource_instance_to_show(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
-    """Return the resource whose status is displayed for `resource`. Usually that is `resource` itself.
+    """Return the resource whose status should be displayed for `resource`.
 
-    In a cloned group, it is one of the resource's per-node instances, chosen by state: for example, online before
-    failed.
+    For a cloned resource, this is the most active of its per-node instances: for example, an online one is preferred to
+    a failed one. Otherwise it is `resource` itself.
     """
     nodes = sorted(view.instances.get(resource.group, ()))
     instances = [known.record for node in nodes if (known := view.resources.get(instance_id(resource.id, node)))]
@@ -51,7 +51,7 @@ def assignment_of(view: ClusterView, group: str) -> Assignment | None:
 def resource_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
     """Return the status of a resource as last reported by its owner node.
 
-    If the owner has not reported since it last joined the cluster, the resource is offline (design §4 rule 14).
+    If the owner has not reported since it last joined the cluster, the resource counts as offline (design §4, rule 14).
     """
     resource = resource_instance_to_show(view, resource) if view.instances.get(resource.group) else resource
     status = last_group_status(view, resource.group)
@@ -60,7 +60,7 @@ def resource_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus
 
 
 def last_group_status(view: ClusterView, group: str) -> GroupStatus | None:
-    """Return the group's last status from its owner node, or None if there is none since that node last joined.
+    """Return the owner node's last status report for a group, or None if it has not reported since joining.
 
     The report may be older than the latest placement decision for the group. So use it for display, and not for
     failover decisions.
@@ -75,8 +75,8 @@ def last_group_status(view: ClusterView, group: str) -> GroupStatus | None:
 def is_desired_state_seen(view: ClusterView, group: str) -> bool:
     """Return True if the group's owner node has seen the latest desired state, or if there is no live owner.
 
-    Until then, the owner's reports are outdated. For example, a group that was started and immediately stopped could
-    look offline while it is still starting.
+    While this is False, the owner's status reports are outdated. For example, a group could be reported as offline
+    although it is starting.
     """
     if instances := view.instances.get(group):
         return all(is_desired_state_seen(view, instance) for instance in instances.values())
@@ -93,7 +93,8 @@ def is_desired_state_seen(view: ClusterView, group: str) -> bool:
 def display_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
     """Return the status of a resource for display.
 
-    This is the owner node's last report. If that node has since failed or lost its lease, it is offline or failed.
+    Normally this is the owner's last report. If the owner has failed or lost its lease, the status is offline or
+    failed.
     """
     resource = resource_instance_to_show(view, resource) if view.instances.get(resource.group) else resource
     assignment = assignment_of(view, resource.group)
@@ -150,9 +151,9 @@ def state_of_group(view: ClusterView, group: str) -> GroupState:
 
 
 def is_failure_ignored(view: ClusterView, resource: ResourceSpec) -> bool:
-    """Return True if the group keeps running although this resource has failed.
+    """Return True if the resource has failed permanently, but its group keeps running.
 
-    Such a resource should be online, is not critical, and has no restarts left on its owner.
+    This applies to a non-critical resource that should be online, but has used up its restarts on the current node.
     """
     status = resource_status(view, resource)
     failed = status.exhausted and status.state in STOPPED_STATES

@@ -53,9 +53,9 @@ def is_recent_change_id(context: Context, change_id: str) -> bool:
 
 
 def check_new_change_id(context: Context, change_id: str) -> None:
-    """Raise Refused if the timestamp in a new change's id is too far from this node's clock.
+    """Raise Refused if the timestamp in a new change id is too far from this node's clock.
 
-    The history is sorted by that timestamp, and old records are deleted, so a retry with an old id might go undetected.
+    Old audit records are deleted in timestamp order, so the cluster might not detect a retry that has an old id.
     """
     if not is_recent_change_id(context, change_id):
         raise Refused(

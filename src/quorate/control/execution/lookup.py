@@ -226,7 +226,7 @@ def guard_group(view: ClusterView, group: str) -> Guard:
 
 
 def guard_desired_state(view: ClusterView, group: str) -> Guard:
-    """Return a transaction guard that fails if the group's intent (its desired-state record) has changed."""
+    """Return a transaction guard that fails if the group's desired state has changed."""
     known = view.intents.get(group)
     return unchanged_guard(keys.INTENT_GROUP + strip_instance_suffix(group), known)
 

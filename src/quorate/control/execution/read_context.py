@@ -1,7 +1,7 @@
 """The read-only interface through which queries access a node, and an immutable copy for use in threads.
 
-In a large cluster, a query can take seconds, and must not block the daemon's event loop. But that loop keeps updating
-the cached cluster state. So the loop makes a copy of the state, which is fast, and a thread runs the query on the copy.
+A query can take seconds in a large cluster, so it runs in a thread and does not block the event loop. The thread works
+on a copy of the cached cluster state, because the event loop keeps updating the original.
 """
 
 from __future__ import annotations

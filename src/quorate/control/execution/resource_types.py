@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 class TypeNotLoaded(Exception):
-    """Raised if a resource type must be loaded first, which would block the event loop (`retry_with_types_loaded`)."""
+    """Raised if a resource type is not loaded yet, and loading it here would block the event loop."""
 
     def __init__(self, type_name: str, code: str | None = None) -> None:
         super().__init__(type_name)
@@ -30,8 +30,8 @@ class TypeCatalogue(Protocol):
     def find(self, type_name: str) -> Manifest | None:
         """Return the manifest of a resource type, or None if this node cannot use the type.
 
-        `type_name` is the type's name in Quorate, its name in Windows Server failover clusters, or the location of its
-        code. Raises TypeNotLoaded if loading the type would block the event loop.
+        `type_name` can also be a Windows Server cluster type name, or the location of the type's code. Raises
+        TypeNotLoaded if loading the type would block the event loop.
         """
 
     def why_unusable(self, type_name: str) -> str:
@@ -60,7 +60,7 @@ class TypeCatalogue(Protocol):
 
 
 async def retry_with_types_loaded(types: TypeCatalogue, attempt: Callable[[], Awaitable[T]]) -> T:
-    """Return the result of `attempt`. If it needs a type that is not loaded, load it in a thread and retry."""
+    """Call `attempt`. On TypeNotLoaded, load the missing resource type in a thread and call it again."""
     while True:
         try:
             return await attempt()

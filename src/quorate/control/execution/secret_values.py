@@ -29,9 +29,9 @@ _NOUNS: Final[dict[type[SecretHolder], tuple[str, str]]] = {
 
 
 def secret_associated_data(holder: SecretHolder, name: str) -> str:
-    """Return the associated data that binds an encrypted secret to this object and property.
+    """Return the AEAD associated data that binds an encrypted secret to this object and property.
 
-    The value cannot be decrypted for any other object or property.
+    The secret then cannot be decrypted for any other object or property.
     """
     match holder:
         case AlertReceiver():
@@ -54,10 +54,10 @@ def command_to_set_secret(view: ClusterView, holder: SecretHolder, name: str) ->
 
 
 def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: ChangeContext) -> H:
-    """Return the resource, fence device or alert receiver with the secrets in `given` encrypted and set.
+    """Return a copy of `holder` with the secrets in `given` encrypted and set.
 
-    A value of None removes the secret. An unchanged secret keeps its ciphertext, except in a dry run, which must not
-    reveal whether a guessed value is correct. Raises Refused if this node cannot encrypt.
+    A value of None removes the secret. An unchanged secret keeps its ciphertext. A dry run always encrypts anew, so
+    that it cannot confirm a guessed value. Raises Refused if this node cannot encrypt.
     """
     keys, made = change_context.secret_keys, dict(holder.secrets)
     for name, value in given.items():

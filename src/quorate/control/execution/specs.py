@@ -142,7 +142,7 @@ def diff_object(
 
 
 def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> FieldChange:  # noqa: ANN401 - JSON
-    """Describe a field's change for the history. Secrets and source code are masked, since all users can read it."""
+    """Describe a field's change for the history. Mask secrets and code, as all users can read the history."""
     if field == "code":
         old, new = (code_digest(code.encode()) if isinstance(code, str) else None for code in (before, after))
         return FieldChange(field="version", before=old, after=new)

@@ -1,6 +1,6 @@
-"""Wait until a started group or resource has kept running briefly, since a program can exit right after its start.
+"""Wait until a started group or resource is stable, to detect programs that exit right after starting.
 
-A resource's health check must also pass, if it has ever passed before (decisions 0154 and 0214).
+If a resource's health check has passed in the past, it must also pass after this start (decisions 0154 and 0214).
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ async def wait_until_stable(
 ) -> WaitOutcome:
     """Wait for `condition`. Return `done` only if the started programs still run `STABILITY_PERIOD_S` seconds later.
 
-    `started` is the id of a group or resource. If a program exits meanwhile, the wait restarts with the program's next
-    start. If a resource's health check has ever passed before, it must also pass after this start.
+    `started` is the id of a group or resource. If a program exits too early, wait for its restart and try again. A
+    health check that has passed in the past must also pass after this start.
     """
 
     def is_ready(view: ClusterView) -> WaitOutcome:
@@ -68,7 +68,7 @@ async def wait_until_stable(
 async def wait_for_new_health_checks(
     context: Context, changed: str, timeout_s: float, *, until_passed: bool
 ) -> list[Problem]:
-    """Wait briefly for health checks that have never passed. Return a warning for each that still has not.
+    """Wait briefly for new health checks, and return a warning for each one that has not passed yet.
 
     `changed` is a group or resource id. Wait for each check's first result or, with `until_passed`, its first success.
     """

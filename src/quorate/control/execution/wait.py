@@ -88,10 +88,10 @@ async def wait_for_heartbeats_to_stop(context: Context, node: int, timeout_s: fl
 
 
 def until_group_online(group: str, target: int = 0, move: str = "") -> WaitCondition:
-    """Return a condition that is met when every resource of the group that should be online is online.
+    """Return a wait condition that is met when the group is online, apart from resources set to offline.
 
-    With `target`, the group must also be on that node. The condition fails if the group has failed and will be neither
-    restarted nor failed over, or if someone has stopped the group.
+    With `target`, the group must also be on that node. The condition fails if the group has failed permanently, or if
+    someone has stopped the group.
     """
     moved = until_group_moved(group, move, target.__eq__)
 
@@ -126,7 +126,7 @@ def _clone_start_outcome(view: ClusterView, group: str) -> WaitOutcome:
 def until_cluster_ip_online(restart: str) -> WaitCondition:
     """Return a wait condition that is met when the cluster's virtual IP is online.
 
-    If the IP address was changed, `restart` is the id of the request to restart its resource. Otherwise it is "".
+    `restart` is the id of a restart request that must be handled first, or "" if there is none.
     """
     restarted, online = until_resource_failed(CORE_ADDRESS_RESOURCE_ID, restart), until_group_online(CORE_GROUP_ID)
 
@@ -229,9 +229,9 @@ def until_resource_offline(resource: str) -> WaitCondition:
 
 
 def until_resource_failed(resource: str, request: str) -> WaitCondition:
-    """Return a condition that is met when the owner has marked the resource as failed.
+    """Return a wait condition that is met when the owner node has marked the resource as failed.
 
-    The reaction, such as a restart or failover, may still be in progress then.
+    The condition does not wait for the resulting restart or failover.
     """
 
     def check(view: ClusterView) -> WaitOutcome:
@@ -344,8 +344,8 @@ def until_node_stopped(node: int) -> WaitCondition:
 def until_node_restarted(node: int, previous: str) -> WaitCondition:
     """Return a wait condition that is met when the node has restarted and rejoined the cluster.
 
-    `previous` is the node's incarnation (an id that changes at each join) before the restart. A node can rejoin without
-    restarting, so its stop request must also have been cleared.
+    `previous` is the node's incarnation id before the restart. That id changes at every rejoin, even without a restart,
+    so the condition also requires that no stop is pending.
     """
 
     def check(view: ClusterView) -> WaitOutcome:
@@ -388,7 +388,7 @@ def _has_failed_permanently(view: ClusterView, group: str) -> bool:
 
 
 def _nodes_to_wait_for(view: ClusterView) -> dict[int, Versioned[NodeSpec]]:
-    """Return all voters, plus the other nodes that are up if there are fewer than `MAX_VOTERS` voters."""
+    """Return all voting nodes. If fewer than `MAX_VOTERS` vote, also return the non-voters that are up."""
     full = sum(known.record.votes for known in view.nodes.values()) >= MAX_VOTERS
     up = view.authority.up()
     return {n: known for n, known in view.nodes.items() if known.record.votes or (n in up and not full)}

@@ -34,7 +34,7 @@ def database_resource_of(view: ClusterView, name: str) -> ResourceSpec:
 
 
 def data_id_and_generation(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
-    """Return the identifier of a replicated resource's data set, and the highest generation of any replica.
+    """Return the id of a replicated resource's data set, and the highest generation that a replica has.
 
     Return ("", 0) if the resource has no replication record.
     """

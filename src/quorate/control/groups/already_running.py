@@ -1,7 +1,7 @@
-"""Refuse to create a resource, such as a virtual machine, that already runs on a node other than its future owner.
+"""Refuse to create a resource, such as a virtual machine, that is already running on the wrong node.
 
-The cluster would start a second copy, because only the owner probes a resource before a start. So all nodes are probed
-before the resource is created.
+Before a start, only the owner checks whether the resource runs, so the cluster would start a second copy. To prevent
+this, all nodes are probed before the resource is created.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Commands for checkpoints: files and directories that follow a resource to its node (behaviours 02 §9.2).
+"""Commands for checkpoints: files and directories that the cluster copies to a resource's new owner.
 
-A checkpoint is part of its resource's configuration, so it is backed up, restored and deleted with the resource (K-4,
-K-6, K-7, K-9). These commands do not affect the running resource (CK-06).
+A checkpoint is part of its resource's configuration, and is backed up, restored and deleted with the resource. These
+commands do not affect the running resource (behaviours 02 §9.2).
 """
 
 from __future__ import annotations
@@ -141,7 +141,7 @@ def resource_data_deletions(view: ClusterView, spec: ResourceSpec) -> tuple[Writ
 
 
 def checkpoint_deletions(view: ClusterView, resource: str, checkpoints: Iterable[Checkpoint]) -> tuple[Write, ...]:
-    """Return the writes that delete all saved data of these checkpoints (K-4)."""
+    """Return the etcd writes that delete all saved content of these checkpoints."""
     writes: list[Write] = []
     for known in checkpoints:
         if (resource, known.id) not in view.checkpoints:
@@ -188,7 +188,7 @@ def _overlap(one: str, other: str) -> bool:
 
 
 def _shared_path_warnings(view: ClusterView, spec: ResourceSpec, path: str) -> tuple[Problem, ...]:
-    """Warn if the path overlaps another resource's checkpoint: on one node, they would overwrite each other (K-6)."""
+    """Warn if the path overlaps another resource's checkpoint, because the two could overwrite each other."""
     return tuple(
         warning("checkpoint_shared", where="path", resource=view.resource_name(known.record), path=point.path)
         for known in view.resources.values()

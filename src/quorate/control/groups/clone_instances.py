@@ -53,7 +53,7 @@ def start_instance(
 def stop_instance(
     view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Stop a cloned group's instance on one node until it is started again. Dependent groups leave the node first."""
+    """Stop a cloned group's instance on one node. Groups that depend on the instance move away first."""
     intent, instance = view.intent(group.id), instance_id(group.id, node.node)
     if node.node in intent.stopped_on or not is_desired_online(intent):
         return no_change(ChangeResult(id=instance, name=view.group_name(instance), changed=False))
@@ -88,7 +88,7 @@ def clone_dependent_problems(view: ClusterView, group: GroupSpec, name: str) -> 
 
 
 def require_single_instance(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:
-    """Raise Refused if the group or resource `about` is cloned and does not identify a single instance."""
+    """Raise Refused if the user named a whole cloned group, or its resource, instead of one instance."""
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
     if not is_clone_instance(group.id) and (instances := view.assigned_ids(group.id)) and group.is_cloned:
         example = view.group_name(instances[0]) + ("" if about is group else f"/{about.name}")

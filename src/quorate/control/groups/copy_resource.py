@@ -1,8 +1,8 @@
 """Copy a resource with its properties, checkpoints, possible owners and dependencies (behaviours 03 §4).
 
-The resources that the original depends on are copied too if the user asks for that, or if the target is another group.
-All copies are created in one transaction, and validated like any new resource. A copy is created offline, because the
-administrator must first change any address or directory that it shares with the original.
+The resources that the original depends on are copied too, either on request or if the copy goes to another group. All
+copies are validated like new resources, and created in one transaction. They stay offline, so that the administrator
+can first change addresses and directories that the originals use.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ from quorate.schema.resources import CopyRequest, NewCheckpoint, NewResource
 def copy_resource(
     view: ClusterView, name: str, request: CopyRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Duplicate a resource. Its dependencies are duplicated too on request, or if the target is another group.
+    """Copy a resource. Raises Refused with all problems.
 
-    Raises Refused with all problems.
+    The resources that it depends on are copied too, either on request or if the copy goes to another group.
     """
     problems: list[Problem] = []
     spec = find_resource(view, name, problems)

@@ -96,7 +96,7 @@ def resource_cycle_problems(
 def online_dependency_problems(
     view: ClusterView, spec: ResourceSpec, expression: DependencyExpression
 ) -> list[Problem]:
-    """Return a problem if a resource is online, but its new dependency is not satisfied now (behaviours 03 §3.3)."""
+    """Return a problem if an online resource would get a dependency that is not satisfied now."""
     if resource_status(view, spec).state not in {"online", "starting"}:
         return []
     members = view.resources_of.get(spec.group, {})

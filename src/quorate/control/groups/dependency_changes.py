@@ -44,7 +44,7 @@ def add_dependency(
 def remove_dependency(
     view: ClusterView, name: str, request: DependencyRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Remove the dependency of a resource on another resource, wherever the other resource occurs in the expression."""
+    """Remove one resource from the dependency expression of the resource `name`."""
     spec, other = _both(view, name, request.on)
     if other.id not in referenced_resources(spec.depends_on):
         raise Refused([error("dependency_not_found", where="on", resource=view.resource_name(spec), on=other.name)])
@@ -66,7 +66,7 @@ def check_new_dependency(view: ClusterView, name: str, on: str, change_context: 
 
 
 def show_dependencies(context: ReadContext, name: str) -> DependencyView:
-    """Return the direct dependencies of a resource in both directions. Raises Refused if there is no such resource."""
+    """Return a resource's direct dependencies and dependents. Raises Refused if there is no such resource."""
     return _view(context.view, find_or_refuse(find_resource, context.view, name))
 
 

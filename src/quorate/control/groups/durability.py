@@ -29,7 +29,7 @@ _DURABILITY_FIELDS: Final = (*_DEFAULTS, "standbys", "possible_owners")
 
 
 def durability_conflicts(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return the problems in a resource's synchronous replication settings that do not depend on the nodes."""
+    """Return a problem for each synchronous replication setting that contradicts another or the type."""
     if not manifest.is_replicated:
         return []
     if not manifest.keeps_acknowledged_changes:

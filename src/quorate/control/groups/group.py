@@ -107,7 +107,7 @@ def create_group(view: ClusterView, request: NewGroup, change_context: ChangeCon
 def change_group(
     view: ClusterView, name: str, request: PropertyChange, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Set common properties of a group. A list, such as the preferred owners, is replaced completely."""
+    """Set properties of a group. A new list, such as the preferred owners, replaces the old one."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
     values, faults = parse_common_properties(GROUP_SCHEMA, request.properties, "properties")
@@ -213,9 +213,9 @@ def start_group(
 ) -> Transaction[ChangeResult]:
     """Start the group with all its resources, and reset its failure counts.
 
-    With `ignore_start_order`, the group does not wait for other groups (behaviours 03 §10.2, 0x08). With
-    `on_current_owner`, it starts on its owner, or on the best other node if a placement rule excludes the owner. With
-    `accept_loss`, a primary is promoted although replicas are missing, which can lose data.
+    With `ignore_start_order`, the group does not wait for other groups (behaviours 03 §10.2). With `on_current_owner`,
+    the group starts on its owner, unless a placement rule forces it to another node. With `accept_loss`, the cluster
+    promotes a replica without waiting for missing ones, which can lose data.
     """
     instance = parse_instance_name(view, name)
     spec = instance[0] if instance is not None else find_or_refuse(find_group, view, name)
@@ -253,7 +253,7 @@ def start_group(
 
 
 def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: ChangeContext) -> GroupMoveRequest | None:
-    """Return a move to the best other node if an offline group may not start on its owner, else None."""
+    """Return a move request if the group is offline and may not start on its owner, else None."""
     known = view.assignments.get(spec.id)
     if known is None or known.record.phase == "hold" or not is_group_offline(view, spec.id) or spec.locked_from_moving:
         return None
@@ -274,7 +274,7 @@ def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: Chan
 def _owner_violation(view: ClusterView, spec: GroupSpec, owner: int) -> Reason | None:
     """Return the reason why the group cannot run on its owner node, or None if it can.
 
-    Any other reason takes precedence over a drain of the node, because a drain is temporary.
+    A drain of the node is reported only if there is no other reason, because a drain is temporary.
     """
     found = placement_violation(view, spec, owner, runs=True)
     if found is None or found.code != "node_draining":

@@ -208,7 +208,7 @@ def _apply_request(
 
 
 def _core_group_problems(view: ClusterView, groups: Iterable[str], where: str) -> list[Problem]:
-    """Refuse dependencies on the group with the cluster's virtual IP: its failure must not keep services down."""
+    """Refuse dependencies on the cluster's own virtual IP group, whose failure must not block services."""
     if CORE_GROUP_ID not in groups:
         return []
     return [error("core_group_awaited", where=where, group=view.groups[CORE_GROUP_ID].record.name)]
@@ -227,7 +227,7 @@ def _resolve_expression(text: str, known: dict[str, str], problems: list[Problem
 def group_cycle_problems(
     view: ClusterView, changed: dict[str, DependencyExpression], members: dict[str, tuple[str, ...]]
 ) -> list[Problem]:
-    """Return a problem if a group or group set would wait for itself, directly or through others (PR-11)."""
+    """Return a problem if a group or group set would wait for itself, directly or through others."""
     edges: dict[str, set[str]] = {}
     sets = {key: known.record for key, known in view.sets.items()}
     for group, spec in ((key, known.record) for key, known in view.stored_groups.items()):

@@ -101,7 +101,7 @@ def validate_maintenance_request(request: MaintenanceRequest, change_context: Ch
 
 
 def maintenance_verb(request: MaintenanceRequest) -> str:
-    """Return the audit record's verb for a maintenance request."""
+    """Return the action name for the audit log: "begin-maintenance" or "end-maintenance"."""
     return "begin-maintenance" if request.on else "end-maintenance"
 
 
@@ -134,7 +134,7 @@ def maintenance_problems(view: ClusterView, spec: GroupSpec, wall_s: float) -> l
 
 
 def maintenance_warnings(view: ClusterView, wall_s: float) -> list[Problem]:
-    """Return a warning for each node, group or resource in maintenance mode, and for the cluster if it is."""
+    """Return a warning for everything in maintenance mode: the cluster, nodes, groups and resources."""
     found: list[tuple[str, str, Maintenance | None]] = [
         ("node", view.nodes[n].record.name, k.record.maintenance)
         for n, k in view.node_intents.items()

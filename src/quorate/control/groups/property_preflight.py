@@ -41,8 +41,8 @@ def preflight_problems(
 ) -> list[Problem]:
     """Convert the nodes' preflight results for a resource's properties into problems.
 
-    A None in `responses` means that the node did not respond. This is reported only if `is_new` is False, because the
-    first start of a new resource reveals any fault anyway.
+    None in `responses` stands for a node that did not respond. For a new resource (`is_new`), such nodes are ignored,
+    because the resource's first start reveals any fault anyway.
     """
     nodes_by_reason = dict[str, list[str]]()
     for node, response in responses.items():

@@ -101,7 +101,7 @@ def singleton_problems(view: ClusterView, group: str, manifest: Manifest, *, wit
 
 
 def deletion_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Problem]:
-    """Return a problem for each resource that cannot be deleted while a node is down (RS-07).
+    """Return a problem for each resource that cannot be deleted because a node is down.
 
     Some resource types must clean up on every node when one of their resources is deleted.
     """
@@ -119,7 +119,7 @@ def deletion_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> l
 
 
 def deletion_guards(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Guard]:
-    """Return guards that fail a deletion if a node goes down; none unless one of the resources needs all nodes up."""
+    """Return transaction guards that detect a node going down, if this deletion requires all nodes up."""
     if not any(resource.delete_requires_all_nodes for resource in resources):
         return []
     return [unchanged_guard(keys.member_key(node), known) for node, known in sorted(view.authority.members.items())]

@@ -56,7 +56,7 @@ from quorate.schema.changes import RenameRequest
 def start_resource(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Transaction[ChangeResult]:
-    """Start a resource and the offline resources that it depends on, but no others (behaviours 03 §5)."""
+    """Start a resource, and any offline resources that it depends on (behaviours 03 §5)."""
     spec = find_or_refuse(find_resource, view, name)
     members = view.resources_of.get(spec.group, {})
     needed = _resource_and_dependencies(spec, members)
@@ -87,7 +87,7 @@ def start_resource(
 def stop_resource(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Transaction[ChangeResult]:
-    """Stop a resource, after the resources that depend on it. This also ends the resource's maintenance."""
+    """Stop a resource and end its maintenance mode. The resources that depend on it stop first."""
     spec = find_or_refuse(find_resource, view, name)
     intent = view.intent(spec.group)
     if not should_be_online(spec, intent):
@@ -201,7 +201,7 @@ def _resource_and_dependencies(spec: ResourceSpec, members: dict[str, ResourceSp
 
 
 def resource_and_dependents(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
-    """Return the resource and all that depend on it, directly or indirectly, even as one of several alternatives."""
+    """Return the resource and its transitive dependents, including those that have an "or" alternative."""
     found = {spec.id: spec}
     while more := [
         m for m in members.values() if m.id not in found and set(referenced_resources(m.depends_on)) & found.keys()

@@ -1,7 +1,7 @@
 """Commands that create and change resources (behaviours 03 §3 and §4, behaviours 05 §4).
 
-The commands validate against the resource type's manifest. Changes to the resources of one group are serialized
-(`lookup.guard_group`), so a check across these resources still holds at commit time.
+The commands validate each request against the resource type's manifest. Changes within one group are serialized, so a
+concurrent change cannot invalidate a check before the commit.
 """
 
 from __future__ import annotations
@@ -134,9 +134,8 @@ def create_resource(
 ) -> Transaction[ChangeResult]:
     """Create a resource. If its group should be online, the resource starts immediately.
 
-    `later_secrets` names secret properties whose values will be set later. `running_on` holds the nodes on which the
-    resource already runs. With `stays_offline`, an exclusive value, such as an address, may duplicate that of another
-    resource in the group.
+    `later_secrets` names secret properties that will be set later. `running_on` says where a probe found the resource
+    already running. With `stays_offline`, a duplicate of a unique value, such as an address, is only a warning.
     """
     types, problems = change_context.types, [*name_problems(request.name, "name"), *violations]
     group = find_group(view, request.group, problems)
@@ -353,9 +352,9 @@ def _address_problems(view: ClusterView, manifest: Manifest, spec: ResourceSpec)
 def _shared_value_problems(
     view: ClusterView, manifest: Manifest, spec: ResourceSpec, accepted: Mapping[str, PropertyValue]
 ) -> list[Problem]:
-    """Report each property that must be unique, but has the same value in another resource of the same type.
+    """Report each property that must be unique, but has the same value in another resource of this type.
 
-    A duplicate is an error if both resources are in one group and the value is not in `accepted`, else a warning.
+    A duplicate within one group is an error, unless the value is in `accepted`. Any other duplicate is a warning.
     """
     if manifest.resource_class is ResourceClass.STORAGE:
         return []  # `disk_conflict_problems` refuses a shared disk
@@ -381,7 +380,7 @@ def _shared_value_problems(
 
 
 def _unit_warnings(view: ClusterView, type_name: str) -> list[Problem]:
-    """Warn if nodes are down: they could start the new resource's systemd unit on their own at the next boot."""
+    """Warn about down nodes, which could start the resource's systemd unit at boot, outside the cluster."""
     unit, up = unit_name_of_type(type_name), view.authority.up()
     absent = ", ".join(sorted(known.record.name for node, known in view.nodes.items() if node not in up))
     return [warning("unit_on_absent_nodes", where="type", unit=unit, nodes=absent)] if unit and absent else []
@@ -462,7 +461,7 @@ def validate_resource_spec(spec: ResourceSpec, manifest: Manifest | None) -> lis
 
 
 def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSpec:
-    """Return the resource spec with the read-only fields from its type's manifest, such as `required_proof`."""
+    """Return the resource spec with its read-only fields copied from the resource type's manifest."""
     every = manifest.has(TypeCharacteristic.DELETE_REQUIRES_ALL_NODES)
     return replace(
         spec,
@@ -538,9 +537,9 @@ def _delayed_change_warnings(
 
 
 def _non_secret_property_problems(manifest: Manifest, given_as_secret: Iterable[str]) -> list[Problem]:
-    """Return a problem for each property that was given as a secret, but that the type stores as plaintext.
+    """Return a problem for each property that the user gave as a secret, but the type stores as plaintext.
 
-    Refuse such a request before other validation, whose messages could echo the value.
+    Call this before any other validation, because other error messages could reveal the value.
     """
     secrets = ", ".join(one.name for one in manifest.properties if one.secret) or "none"
     clear = dict.fromkeys(found.name for found in map(manifest.find, given_as_secret) if found and not found.secret)

@@ -79,10 +79,10 @@ def resource_state_problems(view: ClusterView, spec: ResourceSpec, states: froze
 
 
 def describe_maintenance(maintenance: Maintenance) -> str:
-    """Format who started the maintenance, and why."""
+    """Format who started the maintenance and why, as "by AUTHOR: REASON"."""
     return f"by {maintenance.author}: {maintenance.reason}"
 
 
 def maintenance_except(intent: GroupIntent, *resources: str) -> dict[str, ResourceMaintenance]:
-    """Return the maintenance records of a group, but without the records of these resources."""
+    """Return a group's per-resource maintenance records, leaving out those of the given resources."""
     return {resource: one for resource, one in intent.resource_maintenance.items() if resource not in resources}

@@ -93,8 +93,8 @@ def _restart(
 def until_restarted(online: Callable[[str], WaitCondition]) -> Callable[[ClusterView, ChangeResult], WaitCondition]:
     """Return a factory for a wait condition that is met when a restart has finished.
 
-    `online` builds the condition for the restarted group or resource being online. The wait fails if the group has
-    moved to another node.
+    `online` takes the id of the group or resource, and returns a condition that is met when it is online. The wait
+    fails if the group moves to another node.
     """
 
     def until(before: ClusterView, done: ChangeResult) -> WaitCondition:

@@ -1,8 +1,8 @@
 """Build the transactions that write a resource's configuration, or the desired state of a group or node.
 
-Two concurrent group starts could each pass the anti-affinity and capacity checks (`core.placement`), and together
-violate these rules. So a transaction fails if a record that the checks have read has changed. The command then repeats
-the checks.
+These transactions use optimistic concurrency control. If a record that the placement checks have read changes, the
+transaction fails and the command retries. Otherwise two concurrent group starts could together violate an anti-affinity
+or capacity rule.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ The size of a transaction is limited, and a lack of capacity endangers no data."
 def change_resource_spec(
     view: ClusterView, changed: ResourceSpec, *, writes: tuple[Write, ...] = (), warnings: tuple[Problem, ...] = ()
 ) -> Transaction[ChangeResult]:
-    """Build the transaction that writes a resource's new spec, and the additional writes.
+    """Build the transaction that writes a resource's new spec, together with `writes`.
 
-    It also rewrites the group's spec, which serializes changes to the group's resources (`lookup.guard_group`).
+    The transaction also rewrites the group's spec, so that concurrent changes within the group conflict.
     """
     group, key = view.groups[changed.group].record, keys.SPEC_RESOURCE + changed.id
     return Transaction(
@@ -54,7 +54,7 @@ def change_group_intent(
     left: int = 0,
     detail: str = "",
 ) -> Transaction[ChangeResult]:
-    """Build the audited transaction that writes a group's intent (its desired-state record).
+    """Build the transaction that writes a group's desired state (`intent`) and an audit record.
 
     `about` is the group or resource that the command names. `left` is the node that the group should leave, if any.
     """
@@ -92,7 +92,7 @@ def change_node_intent(
     warnings: tuple[Problem, ...] = (),
     guards: tuple[Guard, ...] = (),
 ) -> Transaction[ChangeResult]:
-    """Build the audited transaction that writes a node's intent (its desired state: paused, draining, stopping)."""
+    """Build the transaction that writes a node's desired state (`intent`) and an audit record."""
     change = Transaction(
         guards=(guard_node_intent(view, node.node), *guards),
         writes=(put(f"{keys.INTENT_NODE}{node.node}", intent),),
@@ -108,7 +108,7 @@ def guard_node_intent(view: ClusterView, node: int) -> Guard:
 
 
 def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
-    """Guard the records that the group's anti-affinity and capacity checks have read."""
+    """Return guards that fail a transaction if the inputs of the anti-affinity or capacity checks change."""
     known = view.assignments.get(spec.id)
     if not (spec.demand or spec.anti_affinity_class_names):
         return ()

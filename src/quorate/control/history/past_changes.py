@@ -125,7 +125,7 @@ async def show_change(context: Context, id_or_revision: str) -> PastChangeView:
 
 
 def to_past_change_view(view: ClusterView, change: RecordedChange) -> PastChangeView:
-    """Convert a change to its API representation. Objects that it refers to appear under their current names."""
+    """Convert a past change to its API representation, using the current names of all objects."""
     record = change.record
     found = (diff_object(view, edit.key, edit.before, edit.after) for edit in change.edits)
     moves = view.planned_moves.get(change.revision)
@@ -214,8 +214,8 @@ DEFAULT_PAGE_SIZE: Final = 50
 async def list_history(context: Context, page: PageRequest, about: str, text: str = "") -> PastChanges:
     """Return a page of the configuration change history, newest first.
 
-    The page's cursor is the id or revision of a change. `about` selects the changes of one object by its name or id,
-    and `text` those whose audit records contain all its words. May raise Refused or TemporarilyRefused.
+    The page's cursor is the id or revision of a change. `about` filters by an object's name or id. `text` filters by
+    words, which must all occur in the audit record. May raise Refused or TemporarilyRefused.
     """
     wanted = page.limit or DEFAULT_PAGE_SIZE
     snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=HISTORY_READ_TIMEOUT_S)

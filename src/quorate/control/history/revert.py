@@ -1,7 +1,7 @@
 """Revert a past configuration change. The revert is validated and recorded as a new change (decision 0072).
 
-Only the fields that the past change touched are restored, so later changes to other fields are kept. The revert runs
-ordinary commands in sequence on a copy of the cached cluster state, and commits all their writes in one transaction.
+A revert restores only the fields that the past change touched. It runs the regular create, change and delete commands
+on a copy of the cluster state, then commits all their writes in one transaction.
 
 The revert is refused if any of these commands is refused, or if no command can restore a value, such as a node's
 number.
@@ -30,7 +30,7 @@ async def revert_change(
 ) -> ChangeResult:
     """Revert the change with this id or revision.
 
-    Raises the same errors as `execute`. Refused contains all problems that prevent the revert.
+    Raises Refused with all problems that prevent the revert, and otherwise the same errors as `execute`.
     """
     history = await read_history(context)
     past = history.find(id_or_revision)

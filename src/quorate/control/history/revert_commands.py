@@ -1,7 +1,7 @@
-"""Find the ordinary commands that restore configuration objects to an earlier state (decision 0072).
+"""Find the create, change and delete commands that restore an earlier configuration (decision 0072).
 
-The commands are ordered so that no dependency breaks. First, added objects are deleted, dependents first. Then deleted
-objects are recreated, dependents last. Finally, the fields of existing objects are restored.
+The order of the commands keeps all dependencies valid. First, objects that were added since are deleted, dependents
+first. Then deleted objects are recreated, dependents last. Finally, changed fields are restored.
 """
 
 from __future__ import annotations
@@ -381,7 +381,7 @@ def _differing_entries(now: Mapping[str, V], wanted: Mapping[str, V]) -> dict[st
 
 
 def _nodes(view: ClusterView, numbers: tuple[int, ...]) -> tuple[str, ...]:
-    """Return the names of nodes. For a removed node, return its number, which the command then refuses."""
+    """Return the names of these nodes. A removed node appears as its number, so that the revert is refused."""
     return tuple(node_name(view, node) if node in view.nodes else str(node) for node in numbers)
 
 

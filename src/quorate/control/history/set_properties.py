@@ -1,4 +1,4 @@
-"""Set properties of several objects atomically, in one transaction (PP-08).
+"""Set properties of several objects atomically, in one transaction.
 
 The objects are validated in sequence, each against a cluster state that includes the preceding changes. If any object
 has a problem, nothing is written, and the problems of all objects are reported.
@@ -57,7 +57,7 @@ def validate_resource_properties(
 def resource_property_changes(
     view: ClusterView, types: TypeCatalogue, request: SetPropertiesRequest
 ) -> list[tuple[str, ResourceSpec, Mapping[str, PropertyValue]]]:
-    """Return (requested name, spec, properties) for each resource whose type-specific properties the request sets."""
+    """Return (name, spec, new properties) for each resource whose type-specific properties are being set."""
     found = list[tuple[str, ResourceSpec, Mapping[str, PropertyValue]]]()
     unknown = list[Problem]()
     for one in request.objects:
@@ -130,7 +130,7 @@ def _change(
 
 
 def _split_resource_properties(view: ClusterView, one: ObjectPropertiesRequest, types: TypeCatalogue) -> ResourceChange:
-    """Split a resource's properties into common and type-specific ones. A common name takes precedence."""
+    """Split the requested properties into common and type-specific ones. A name in both counts as common."""
     manifest = _manifest(view, one, types)
 
     def private(name: str) -> bool:

@@ -1,11 +1,10 @@
 """Let an operator confirm that a node is powered off: manual fencing (design §4 rule 10, decision 0060).
 
 The confirmation is written to the node's membership record. The cluster can then declare the node down without waiting
-for its lease to expire. If the node is already down, the confirmation lets the groups that require fencing fail over
-(`core.fencing.required_proof`).
+for its lease to expire. Groups that require fencing can then fail over, too.
 
-A node that is in fact alive rewrites the same record to show that it is up. This write removes the confirmation, or
-makes the confirming transaction fail.
+A node that is in fact alive rewrites its membership record. That write either removes the confirmation or, if it comes
+first, makes the operator's command retry its checks.
 """
 
 from __future__ import annotations
@@ -34,7 +33,7 @@ def confirm_node_off(
 ) -> Transaction[ChangeResult]:
     """Record that an operator has verified that the unreachable node is powered off.
 
-    `reachable` contains the nodes whose heartbeats the node handling the request currently receives.
+    `reachable` are the nodes from which the local node currently receives heartbeats.
     """
     node = find_or_refuse(find_node, view, name)
     member = view.authority.members.get(node.node)

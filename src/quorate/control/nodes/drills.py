@@ -60,9 +60,9 @@ def start_drill(view: ClusterView, request: NewDrill, change_context: ChangeCont
 def preview_drill(
     view: ClusterView, request: NewDrill, change_context: ChangeContext, violations: Iterable[Problem]
 ) -> Transaction[ChangeResult]:
-    """Simulate a failover drill for a dry run: build a transaction with the same effects, not to be committed.
+    """Build a transaction that has the effects of a failover drill, for a dry run. Never commit it.
 
-    `violations`, the problems that would prevent the drill now, are returned as warnings.
+    `violations` are the problems that would prevent the drill now. The result has them as warnings.
     """
     drill = build_drill(view, request, change_context)
     writes: tuple[Write, ...]

@@ -21,7 +21,7 @@ from quorate.runtime.threads import in_thread
 def record_fence_request(
     view: ClusterView, name: str, acting_node: int, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Validate a manual fencing request, and build the transaction that writes its audit record (needs quorum).
+    """Validate a manual fencing request, and build the transaction that writes its audit record.
 
     `acting_node` is the node that will call the fence agents. It cannot fence itself.
     """

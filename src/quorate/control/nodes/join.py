@@ -112,7 +112,7 @@ def enroll_node(
 
 
 def token_creator_guards(view: ClusterView, token: TokenRecord, at_s: float) -> tuple[Guard, ...]:
-    """Return guards that fail if the credential that created a join token is revoked. Raises Refused if it is."""
+    """Return transaction guards that the token's creator still has access. Raises Refused if it was revoked."""
     if not token.credential:
         return ()
     found = valid_credentials(view, at_s).get(token.credential)
@@ -156,7 +156,7 @@ def validate_join_request(
 def check_token(
     view: ClusterView, token: KeyValue | None, use: Literal["node", "witness"], key_hash: str | None
 ) -> tuple[KeyValue, TokenRecord]:
-    """Validate a join token for this use, and return its store item and decoded record. May raise Refused."""
+    """Validate a join token for the purpose `use`. Return its etcd entry and record, or raise Refused."""
     record = decode(token.value, TokenRecord, token.key) if token is not None else None
     if record is None or token is None or (record.used_by and record.used_by != key_hash):
         # Unknown and used tokens get the same response, so that guessing tokens reveals nothing.
@@ -215,7 +215,7 @@ def _enrolled(view: ClusterView, cluster: ClusterSpec, node: NodeSpec) -> JoinRe
 def _recent_eviction_problems(view: ClusterView, cluster: ClusterSpec, at_s: float) -> list[Problem]:
     """Refuse a join within `add_evict_delay_s` after the last eviction (behaviours 02 §5.1).
 
-    The remaining time is capped at that delay, because node clocks can differ.
+    The reported wait never exceeds `add_evict_delay_s`, even if node clocks differ.
     """
     last = max(
         (known.record for known in view.evicted.values()), key=lambda evicted_node: evicted_node.at_s, default=None

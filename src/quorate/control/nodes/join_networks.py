@@ -1,8 +1,7 @@
 """Validate the addresses of a joining machine, and detect the new networks that it is connected to.
 
-Usually the machine has an address on every cluster network. A machine in another subnet, reached through a router, must
-name its own networks. It can join only if etcd uses the nodes' ordinary addresses, because Quorate's internal (fabric)
-addresses are not routable.
+Usually the machine has an address on every cluster network. A machine behind a router must name its own networks in the
+join request. Such a machine cannot join if etcd uses Quorate's internal addresses, because these are not routable.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from quorate.model.problems import Problem, error, quote_name
 
 
 def with_detected_networks(cluster: ClusterSpec, request: EnrolmentRequest) -> EnrolmentRequest:
-    """Return the join request with the machine's address added for each cluster network that the request omits."""
+    """Return the join request, completed with the machine's detected address on each omitted network."""
     found = dict(request.networks)
     for network, prefix in cluster.networks.items():
         for given in request.addresses:

@@ -94,9 +94,9 @@ async def find_token_key(context: Context, id_prefix: str) -> str:
 def revoke_token(
     view: ClusterView, stored: KeyValue | None, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Revoke an unused join token. Do nothing if the token has expired, or if the node that used it was evicted.
+    """Revoke an unused join token. Raises Refused if a current node or a witness host has used the token.
 
-    Raises Refused if a current node or a witness host has used the token.
+    Do nothing if the token has expired, or if the node that used it was evicted.
     """
     if stored is None:
         raise Refused([error("token_unknown", where="token")])

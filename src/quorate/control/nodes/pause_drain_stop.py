@@ -181,9 +181,9 @@ def _stop(
 
 
 def unrecorded_stop_response(view: ClusterView, node: int, problems: tuple[Problem, ...]) -> ChangeResponse:
-    """Build the API response for a node that stops although its stop request could not be written to the store.
+    """Build the API response for a node that stops although etcd could not record the stop request.
 
-    Raises Refused if `problems` forbid the stop itself.
+    `problems` say why the request failed. Raises Refused if one of them also forbids the stop.
     """
     known = view.nodes.get(node)
     if known is None or {problem.code for problem in problems} - STOP_ANYWAY_PROBLEM_CODES:
@@ -194,7 +194,7 @@ def unrecorded_stop_response(view: ClusterView, node: int, problems: tuple[Probl
 
 
 def _vote_loss_warnings(view: ClusterView, node: NodeSpec) -> tuple[Problem, ...]:
-    """Warn if stopping the node costs the quorum. An explicit stop is never refused for that (behaviours 02 §7.4)."""
+    """Warn if the cluster loses quorum when the node stops. The stop is still allowed (behaviours 02 §7.4)."""
     voters = view.authority.voters
     left = voters & surviving_voters(view, {node.node})  # the remaining voters, including the quorum resource
     majority = majority_of(len(voters))

@@ -1,9 +1,9 @@
-"""Set the properties of a node, such as its weight (NodeWeight, behaviours 02 §8.6) and its fault domains.
+"""Set the properties of a node, such as its voting weight and its fault domains (behaviours 02 §8.6).
 
 The weight says whether the node may vote. The cluster adjusts the etcd votes asynchronously (`core.quorum.votes`).
 
-A new weight is refused if the remaining voters would have no quorum. The transaction fails if any node's record has
-changed. Otherwise two concurrent commands could each rely on the vote that the other removes.
+A new weight is refused if the remaining voters would have no quorum. Weight changes are serialized, because two
+concurrent commands could each rely on the vote that the other removes.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ def change_node(
 
 
 def vote_removal_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
-    """Return an error if removing this node's vote would lose the quorum, or a warning if no spare vote remains.
+    """Return an error if removing this node's vote loses quorum, or a warning if one more failure would.
 
     Other nodes that are already losing their vote are not counted as voters.
     """
@@ -94,8 +94,8 @@ def _with_fault_domain_path(
 ) -> NodeSpec:
     """Return a node's spec with its complete fault domain path: site, rack and chassis.
 
-    If only a rack or chassis is given, its known parents are added. Adds a problem if the path would give a fault
-    domain a second parent (decision 0187).
+    If only a rack or chassis is given, the domains that contain it are filled in. Adds a problem if a rack would be in
+    two sites, or a chassis in two racks (decision 0187).
     """
     domains = fault_domains(view, without=wanted.node)
     inner = wanted.fault_domain

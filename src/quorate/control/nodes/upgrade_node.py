@@ -1,6 +1,6 @@
-"""Upgrade a node in place to the installed version, while its groups keep running (decision 0194).
+"""Upgrade a running node to the Quorate version installed on it, without stopping its groups.
 
-The command only writes a request. `core.membership.upgrade_order` decides when each node executes its request.
+The command only writes a request. `core.membership.upgrade_order` decides when each node upgrades (decision 0194).
 """
 
 from __future__ import annotations

@@ -73,7 +73,7 @@ def pending_fencing_problems(view: ClusterView) -> list[Problem]:
 
 
 def misplaced_resource_warnings(view: ClusterView) -> list[Problem]:
-    """Return a warning for each resource that its agent finds on a node where it should not run."""
+    """Return a warning for each resource that an OCF agent reports as running on the wrong node."""
     return [
         warning(
             "resource_found_elsewhere",

@@ -38,8 +38,8 @@ def should_export_cluster_metrics(context: Context) -> bool:
 def cluster_metrics(context: ReadContext, reachable: frozenset[int], *, has_lease: bool) -> Iterator[Metric]:
     """Yield all cluster-wide metrics.
 
-    `reachable` contains this node and the nodes whose heartbeats it receives. If `has_lease` is False, all groups count
-    as unavailable: none runs on this node, and the state of other nodes is unknown.
+    `reachable` contains this node and the nodes whose heartbeats it receives. If this node has no lease, all groups
+    count as unavailable, because it runs none and cannot know what other nodes run.
     """
     view = context.view
     if view.cluster is None:

@@ -1,7 +1,7 @@
-"""Count resource failures across nodes, and find the problems of resources and groups (FR-21).
+"""Count resource failures across nodes, and find the problems of resources and groups.
 
-The counts come from the last status report of every node that ran the group. Clearing the counts discards the earlier
-failures on all nodes (behaviours 03 §7.3). `core.group_run` decides what counts as a failure.
+The counts come from the last status report of every node that ran the group. When a user clears the counts, earlier
+failures on all nodes are ignored (behaviours 03 §7.3). `core.group_run` decides what counts as a failure.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ def sum_of_failures(counts: Iterable[FailureCounts]) -> FailureCounts:
 
 
 def resource_flags(view: ClusterView, resource: ResourceSpec) -> dict[str, str]:
-    """Return the notable conditions (flags) of a resource, each with an explanation that can be empty."""
+    """Return a resource's status flags, such as `on_probation`, each mapped to an optional explanation."""
     return {flag: detail for flag, detail in _flags(view, resource)}  # noqa: C416 - dict() would not be one of str
 
 
@@ -96,9 +96,9 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Resource
 
 
 def resource_failure_warnings(view: ClusterView, wall_s: float, outages: Sequence[Problem]) -> list[Problem]:
-    """Return warnings about resources that group states do not reveal, such as frequent restarts.
+    """Return warnings about resource problems that a group's state hides, such as frequent restarts.
 
-    Details that already appear in the group errors `outages` are not repeated.
+    `outages` are the errors already reported for groups. The warnings do not repeat their details.
     """
     found: list[Problem] = []
     for known in sorted(view.resources.values(), key=lambda known: known.record.name):
@@ -129,7 +129,7 @@ def resource_failure_warnings(view: ClusterView, wall_s: float, outages: Sequenc
 
 
 def _pending_change_warnings(view: ClusterView, resource: ResourceSpec, status: ResourceStatus) -> list[Problem]:
-    """Warn if a resource still runs with old settings, because the new ones stay untested until its next start."""
+    """Warn if changed properties of a running resource take effect only at its next start."""
     name, properties = view.resource_name(resource), ", ".join(status.flags.waiting_properties)
     if not properties:
         return []

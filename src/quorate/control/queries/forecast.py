@@ -103,7 +103,7 @@ def preview_domain_loss(context: ReadContext, name: str) -> Preview:
 def nodes_by_site(view: ClusterView) -> dict[str, frozenset[int]]:
     """Return the nodes of each site. Nodes without a site are under the key `""`.
 
-    Site names are case-insensitive. If nodes spell one differently, the node with the lowest number wins.
+    Site names are case-insensitive. Each key uses the spelling of the site's lowest-numbered node.
     """
     spellings: dict[str, str] = {}
     found: dict[str, frozenset[int]] = {}
@@ -250,7 +250,7 @@ def _estimate_downtimes(
 ) -> dict[int, int]:
     """Estimate the downtime in ms (0 if unknown) of each group that stops once and starts again.
 
-    Each key is an index into `steps`: the group's move step, or its start step if the group does not move.
+    The keys are indexes into `steps`. A group that moves is listed under its move step, any other under its start step.
     """
     steps_of: dict[str, list[int]] = {}
     for number, step in enumerate(steps):

@@ -16,10 +16,10 @@ from quorate.schema.incidents import IncidentGroupView, IncidentList, IncidentSu
 
 
 def list_incidents(context: ReadContext, page: PageRequest, group: str) -> IncidentList:
-    """Return the recorded incidents, or only those that affected the named group, newest first.
+    """Return the recorded incidents, newest first. With `group`, return only those that affected it.
 
-    The group may have been deleted since. Raises Refused if there is neither such an incident nor such a group, or if
-    the cursor in `page` is not an incident id.
+    `group` may name a deleted group. Raises Refused if no group and no incident has that group name, or if the cursor
+    in `page` is not an incident id.
     """
     wanted = group.casefold()
     kept = [

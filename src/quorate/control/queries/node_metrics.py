@@ -1,7 +1,7 @@
-"""Per-node metrics: the lease, the network paths, the latency of the store, and counters.
+"""Per-node metrics: the lease, the network paths, the latency of etcd, and event counters.
 
-Each cluster event is counted by only one node, so these counters can be summed over all nodes.
-`control.queries.cluster_metrics` has the cluster-wide metrics.
+Only one node counts each cluster event, so the counters can be summed over all nodes. `control.queries.cluster_metrics`
+has the cluster-wide metrics.
 """
 
 from __future__ import annotations

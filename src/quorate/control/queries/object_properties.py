@@ -20,8 +20,8 @@ def object_properties(
 ) -> ObjectProperties:
     """Return all properties of a cluster object, each with its value, effective value and source.
 
-    `inherited` holds the effective values that come from elsewhere, such as the resource type. `computed` holds
-    read-only values, and values that are shown instead of those in `record`. If `record` is None, defaults are used.
+    `record` has the stored values; None means the defaults. `inherited` has values from elsewhere, such as the resource
+    type. `computed` has read-only values, and overrides `record`.
     """
     defined = PROPERTY_SCHEMAS[kind]
     made = []

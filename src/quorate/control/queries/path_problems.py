@@ -1,7 +1,7 @@
 """Find problems on the network paths between nodes: blocked heartbeats, MTU problems, cloned machines.
 
-Each node reports the state of its paths in etcd. So the nodes that these problems name are running and can reach etcd.
-The fault is in the network between them, or in firewall rules.
+The problems are derived from reports that the nodes write to etcd. So the affected nodes are running and can reach
+etcd, and the fault is in the network or in firewall rules.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from quorate.model.problems import Problem, error, warning
 def heartbeat_path_problems(view: ClusterView, *, is_outdated: bool = False) -> list[Problem]:
     """Return the problems on the network paths between the nodes that are up, such as blocked heartbeats.
 
-    With `is_outdated` (a stale cache), blocked heartbeats are not reported, because a failed node would look the same.
+    If the cache is stale (`is_outdated`), blocked heartbeats are omitted, because a failed node would look the same.
     """
     blocked = [] if is_outdated else _blocked_heartbeat_problems(view)
     return [*blocked, *_mtu_warnings(view), *_strict_rp_filter_warnings(view), *duplicate_node_problems(view)]

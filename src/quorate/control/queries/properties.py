@@ -44,7 +44,7 @@ _DRAIN_STATUS_BY_OUTCOME: Final[dict[WaitOutcome, str]] = {
 
 
 def precompute_properties(context: TypedReadContext, kind: str, name: str) -> dict[str, list[ObjectProperties]]:
-    """Return the properties of groups, resources and types, by kind.
+    """Compute the properties of groups, resources and resource types in advance, keyed by object kind.
 
     This is slow in a large cluster, so it can run in a thread on a copy of the cache.
     """

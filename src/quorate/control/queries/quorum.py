@@ -163,7 +163,7 @@ def _light_pair(view: ClusterView) -> list[str]:
 
 
 def check_voter_loss(context: Context, without: tuple[str, ...]) -> QuorumWhatIfResponse:
-    """Check whether the cluster would keep its quorum without these voters. Nothing is changed (QU-15).
+    """Check whether the cluster would keep its quorum without these voters. Nothing is changed.
 
     Raises Refused if a name is unknown.
     """

@@ -40,9 +40,9 @@ NEGATED_VERB_PHRASES: Final = {
 def build_preflight_request(
     context: Context, request: ResourcePreflightRequest
 ) -> tuple[PreflightRequest, tuple[NodeSpec, ...]]:
-    """Build the request that asks nodes whether they could run a new resource, and return it with those nodes.
+    """Return a preflight request for a new resource, and the nodes to send the request to.
 
-    The nodes are the possible owners that are up. May raise Refused.
+    These nodes are the resource's possible owners that are up. May raise Refused.
     """
     view, problems = context.view, list[Problem]()
     manifest = context.types.find(request.type)

@@ -14,7 +14,7 @@ from quorate.schema.properties import ObjectProperties
 
 
 def resource_properties(context: TypedReadContext, wanted: str) -> list[ObjectProperties]:
-    """Return the properties of all resources, sorted by name, or only of the one whose casefolded name is `wanted`."""
+    """Return the properties of all resources, or only of the one with the casefolded name `wanted`."""
     view, made = context.view, []
     for own, known in sorted(view.stored_resources.items(), key=lambda entry: entry[1].record.name.casefold()):
         spec: ResourceSpec = known.record

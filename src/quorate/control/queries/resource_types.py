@@ -22,7 +22,7 @@ def type_version_warnings(view: ClusterView, text: str = "") -> list[Problem]:
 
 
 def unusable_type_warnings(view: ClusterView, name: str) -> list[Problem]:
-    """Return a warning for each node that is up, and cannot use the registered version of a type."""
+    """Return a warning for each live node that cannot use a custom resource type's registered version."""
     known, reports = view.registered_types.get(name), {node: type_report(view, node) for node in view.authority.up()}
     return [
         warning("type_unusable_there", where=f"type.{name}", node=node_name(view, node), type=name, reason=reason)

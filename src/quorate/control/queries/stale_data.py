@@ -43,9 +43,9 @@ def store_outage_remedy(
 ) -> str:
     """Return advice for the administrator on how to restore this node's access to etcd.
 
-    The advice depends on which voters send heartbeats to this node. An empty `voters` means all `nodes` that have a
-    vote. `missing_addresses` lists this node's configured addresses, but only if none of them is on an active
-    interface. `member_is_running` refers to the local etcd member.
+    The advice depends on which voters send heartbeats. If `voters` is empty, the votes are taken from `nodes`.
+    `missing_addresses` has this node's configured addresses if it has lost all of them, and is otherwise empty.
+    `member_is_running` says whether the local etcd member runs.
     """
     named = {spec.node: spec.name for spec in nodes}
     voters = voters or frozenset(spec.node for spec in nodes if spec.votes)
@@ -110,9 +110,9 @@ def force_quorum_remedy(forcing: ForceQuorumPlan, nodes: Iterable[NodeSpec]) -> 
 def store_outage_problem(
     age_s: float, *, lease_over: bool, has_responded: bool = True, remedy: str = DEFAULT_STORE_OUTAGE_REMEDY
 ) -> Problem | None:
-    """Return an error if etcd has been unreachable for `age_s` >= `CACHE_STALE_AFTER_S` seconds, else None.
+    """Return an error if etcd has not responded for at least `CACHE_STALE_AFTER_S` seconds, else None.
 
-    If etcd has not responded since this node started (`has_responded` is False), any `age_s` gives an error.
+    `age_s` is the length of the outage. If etcd has never responded since this node started, always return an error.
     """
     if has_responded and age_s < CACHE_STALE_AFTER_S:
         return None

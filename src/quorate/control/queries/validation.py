@@ -1,4 +1,4 @@
-"""Build the report of `quorate validate` for a running cluster, from its nodes' facts and heartbeat statistics."""
+"""Build the `quorate validate` report from each node's system information and heartbeat statistics."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ def validation_report(
     paths: Iterable[HeartbeatPathView],
     at: str,
 ) -> ValidationReport:
-    """Build the validation report of a running cluster. Raises Refused if this node has not read the store yet.
+    """Build the validation report of a running cluster. Raises Refused if this node has not read etcd yet.
 
-    `responses` has the machine facts of each node that was queried, or None if it did not respond. `clocks_s` says how
+    `responses` has each queried node's system information, or None if the node did not respond. `clocks_s` says how
     many seconds each node's clock is ahead of this node's.
     """
     status = cluster_status(context)

@@ -95,7 +95,7 @@ class AlertTracker(MutableState):
 
 
 def _node_losses(view: ClusterView, incidents: Iterable[Alert]) -> dict[AlertKey, Alert]:
-    """Return the alerts about node-loss incidents, keyed by the (kind, subject) of each lost node's own alert.
+    """Return the node-loss incident alerts, keyed by the (kind, subject) of each lost node's down alert.
 
     Incidents with error severity and incidents caused by a drill are left out, because they are notified separately.
     """
@@ -172,7 +172,7 @@ def is_subscribed(receiver: AlertReceiver, alert: Alert) -> bool:
 def passes_filters(receiver: AlertReceiver, kind: str, severity: AlertSeverity) -> bool:
     """Return True if the alert receiver accepts alerts of this kind and severity.
 
-    A dead man's switch receiver accepts none, because it would take an alert for a sign of life.
+    A dead man's switch accepts no alerts, because it treats every message as a sign that the cluster is healthy.
     """
     is_severe = severity == "error" or receiver.severity == "warning"
     kinds = {ALERT_KINDS.get(one, one) for one in receiver.kinds}
@@ -180,9 +180,9 @@ def passes_filters(receiver: AlertReceiver, kind: str, severity: AlertSeverity) 
 
 
 def suppressing_alerts(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:
-    """Yield the other alerts that include `alert` as a consequence, and so suppress its notification.
+    """Yield the alerts that suppress `alert`, because they already report it as one of their consequences.
 
-    A problem that outlasts its cause is no longer suppressed.
+    A resolved alert stops suppressing `alert` if `alert` stays open much longer.
     """
     for other in (known.record for known in view.alerts.values()):
         is_older = alert.is_resolvable and 0 < alert.ended_s < other.began_s

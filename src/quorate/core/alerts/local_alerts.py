@@ -30,7 +30,7 @@ MAX_LISTED_NAMES: Final = 8
 
 
 class LocalAlertState(Value, frozen=True, kw_only=True):
-    """The alerts that a node sends directly while the cluster cannot record any. Survives a daemon restart."""
+    """The alerts that a node sends on its own during an etcd outage. This state survives a daemon restart."""
 
     trouble_since_s: float | None = None
     healthy_since_s: float | None = None
@@ -44,7 +44,7 @@ class LocalAlertState(Value, frozen=True, kw_only=True):
         return bool(self.alerts) and not self.alerts[-1].ended_s
 
     def on_problem(self, now_s: float, new_alert: Callable[[float], Alert], *, may_send: bool) -> LocalAlertState:
-        """Return the next alert state during an outage. `new_alert` is called with the outage's length in seconds."""
+        """Return the updated state during an outage. `new_alert` builds an alert from the outage's seconds."""
         since_s = now_s if self.trouble_since_s is None else min(self.trouble_since_s, now_s)
         begins = may_send and not self.is_open and now_s - since_s >= LOCAL_ALERT_DELAY_S
         return LocalAlertState(
@@ -63,7 +63,7 @@ class LocalAlertState(Value, frozen=True, kw_only=True):
     def next_notification(
         self, receiver: AlertReceiver, wall_s: float, *, may_send: bool
     ) -> tuple[Alert, NotificationPhase] | None:
-        """Return the next notification that is due for the receiver, or None. "ended" is only sent after "began"."""
+        """Return the receiver's next due notification, or None. A resolution is sent only after its alert."""
         for alert in self.alerts if _accepts_local_alerts(receiver) else ():
             delivery = alert.deliveries.get(receiver.name.casefold(), AlertDeliveryState())
             if alert.ended_s and _awaits_end(delivery) and is_delivery_due(delivery, "ended", wall_s):

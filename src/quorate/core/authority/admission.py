@@ -1,10 +1,10 @@
-"""Admit joining nodes to the cluster (design §4 rule 11).
+"""Admit joining nodes to the cluster (design §4, rules 4 and 11).
 
 During an etcd outage, the coordinator (the leader node) keeps its role only while all members acknowledge its
-heartbeats (rule 4). So it requires a joining node's acknowledgements before it writes the admission, and until the
-outcome of that write is known. Otherwise the new member could become coordinator while the old one still renews leases.
+heartbeats. A joining node already counts as such a member from just before its admission is written. Otherwise the new
+member could become coordinator while the old coordinator still renews leases.
 
-Tokens, names and versions are validated where the join request is written.
+This module does not validate tokens, names or versions.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class AdmissionController:
         return tuple(self.candidates)
 
     def counted(self) -> tuple[Peer, ...]:
-        """Return the joining nodes whose heartbeat acks the coordinator needs, as they may soon be up (rule 4)."""
+        """Return the joining nodes whose heartbeat acks this node already needs to stay coordinator."""
         return tuple(c.peer for c in self.candidates.values() if c.counting or c.unsettled is not None)
 
     def unsettled(self) -> tuple[Unsettled, ...]:
@@ -53,7 +53,7 @@ class AdmissionController:
         self.candidates.setdefault(unsettled.peer, JoinCandidate(unsettled.peer, unsettled=unsettled))
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Note that the sentinel (lease supervisor) will require new candidates' acks from order `serial` on."""
+        """Record `serial` as the first message that tells the lease supervisor to require a new node's acks."""
         for candidate in self.candidates.values():
             if candidate.counting and candidate.order_serial == 0:
                 candidate.order_serial = serial
@@ -84,7 +84,7 @@ class AdmissionController:
     def _may_be_admitted(self, node: int) -> bool:
         """Return True if an admission transaction for `node` may still commit.
 
-        Such an admission must be tracked to its end, even if the node is no longer allowed to join (design §4, rule 8).
+        Its outcome must be determined even if the node is no longer allowed to join (design §4, rule 8).
         """
         return any(peer.node == node and c.unsettled is not None for peer, c in self.candidates.items())
 
@@ -142,7 +142,7 @@ class AdmissionController:
 
     @staticmethod
     def _withdraw(candidate: JoinCandidate, known: Versioned[JoinRequest], context: StepContext) -> None:
-        """Cancel an in-doubt admission transaction, by deleting the join request that it is conditional on."""
+        """Cancel an in-doubt admission transaction. Deleting the join request makes the transaction fail."""
         node = candidate.peer.node
         if purposes.AdmitNode(node) not in context.busy and context.commit(
             purposes.WithdrawAdmission(node),
@@ -152,7 +152,7 @@ class AdmissionController:
             context.log_rule(8, "consume join request", node)
 
     def handle_outcome(self, node: int, outcome: Outcome) -> None:
-        """Process the outcome of the admission of `node`, or of its withdrawal."""
+        """Process the outcome of the etcd write that admits `node`, or that cancels this admission."""
         for candidate in self.candidates.values():
             if candidate.peer.node != node:
                 continue

@@ -1,7 +1,7 @@
-"""Cache the etcd records about membership: coordinator, members, join requests and voters (design §4 rule 9).
+"""Cache the etcd records about membership: coordinator, members, join requests and voters.
 
-The cache accepts a value only if its revision is newer than the cached one, so a late response cannot restore an older
-state. Responses can update single keys ahead of the etcd watch. All keys are current up to `position`.
+The cache ignores values with an older revision, so a late response cannot restore an older state (design §4, rule 9).
+The etcd watch keeps all keys current up to `position`. A key that was read directly can be newer.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ class AuthorityView:
         return made
 
     def reset(self, position: StorePosition, items: Iterable[KeyValue]) -> None:
-        """Replace the contents with the result of a full read of the store, unless the view is already newer."""
+        """Replace the cache with the result of a full read of etcd, unless the cache is already newer."""
         if position < self.position:
             return
         self.coordinator, self.members, self.joins, self._revisions = None, {}, {}, {}
@@ -70,13 +70,13 @@ class AuthorityView:
         self.position = position
 
     def apply(self, position: StorePosition, changes: Iterable[WatchEvent]) -> None:
-        """Apply watch events, which are complete up to `position`."""
+        """Apply etcd watch events. `changes` must contain every change up to `position`."""
         for change in changes:
             self.update_key(change.key, change.value, change.mod_revision)
         self.position = max(self.position, position)
 
     def update_key(self, key: str, value: bytes | None, revision: int) -> None:
-        """Update one key if `revision` is newer than the revision that the view has for it."""
+        """Update one key if `revision` is newer than the key's cached revision."""
         if revision <= self._revisions.get(key, 0) or not _is_authority_key(key):
             return
         self._revisions[key] = revision
@@ -121,15 +121,15 @@ class AuthorityView:
     def changed_since(self, key: str, revision: int) -> bool:
         """Return True if the key was changed or deleted after `revision`.
 
-        A transaction that requires the key to be at `revision` can then no longer commit. A key that the cache has
-        never seen counts as deleted if the cache is current beyond `revision`.
+        A transaction that requires the key to be at `revision` can then no longer commit. An unknown key counts as
+        deleted once the etcd watch has passed `revision`.
         """
         assert _is_authority_key(key), key
         known = self._revisions.get(key)
         return known > revision if known is not None else self.position.revision > revision > 0
 
     def is_listed(self, node: int) -> bool:
-        """Return True if the node belongs to the cluster. If the store lists no node at all, every node does."""
+        """Return True if the node is configured in the cluster, or if no node is configured yet."""
         return not self.listed or node in self.listed
 
     def eviction_guards(self, node: int) -> tuple[Guard, ...]:
@@ -138,9 +138,9 @@ class AuthorityView:
         return () if revision is None else (KeyUnchanged(f"{keys.SPEC_NODE}{node}", revision),)
 
     def recorded_proof(self, node: int, proof: StopProof) -> StopProof:
-        """Return the evidence to record that `node` has stopped. This is usually `proof` itself.
+        """Return the evidence of a node's stop, as it should be stored in etcd.
 
-        If the node is shutting down cleanly, `ended` (a failure) is replaced by `released` (a clean exit).
+        The result is `proof`, except that "ended" becomes "released" if the node is shutting down cleanly.
         """
         return "released" if proof == "ended" and node in self.stopping else proof
 
@@ -180,7 +180,7 @@ class AuthorityView:
 
 
 def _is_authority_key(key: str) -> bool:
-    """Return True for the keys that `AuthorityView` caches. Their revisions are retained after a deletion."""
+    """Return True if `AuthorityView` caches this key, and so remembers its revision even after deletion."""
     if key.startswith(keys.STATUS):
         return key.endswith(keys.HEARTBEAT_PATHS_SUFFIX) and key.count("/") == 2
     return key.startswith((keys.COORDINATOR, keys.MEMBER, keys.JOIN_REQUEST, keys.SPEC_NODE))

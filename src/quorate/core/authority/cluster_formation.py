@@ -1,8 +1,8 @@
-"""Form the cluster: a starting node becomes coordinator (leader) if it finds no live one (design §4 rule 13).
+"""Form the cluster: a starting node becomes coordinator (leader) if there is no live coordinator.
 
-The node marks the previous coordinator as suspected in etcd, and waits for that coordinator's lease to expire. Waiting
-alone is not safe, because heartbeat acks from other members could extend that lease. `_forming_condition` rules this
-out, and the final transaction fails if any member record has changed.
+The node marks the previous coordinator as suspected in etcd, and waits for that coordinator's lease to expire.
+Heartbeat acks from other members could extend that lease, so the node first verifies that they cannot. The final
+transaction fails if any member record has changed (design §4, rule 13).
 
 Meanwhile the node also asks to join. It abandons the formation when a coordinator's heartbeat arrives.
 """
@@ -63,7 +63,7 @@ class ClusterFormation:
         self.withholds_acks, self.order_serial = False, 0
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Note that the sentinel (lease supervisor) will acknowledge no heartbeats from order `serial` on."""
+        """Record `serial` as the first message that tells the lease supervisor to stop all heartbeat acks."""
         if self.withholds_acks and self.order_serial == 0:
             self.order_serial = serial
             context.schedule(context.now)
@@ -132,10 +132,10 @@ class ClusterFormation:
         return bool(self.replaced_nodes)
 
     def _settle(self, context: StepContext) -> None:
-        """Cancel an in-doubt formation transaction, by rewriting the member record that it depends on (rule 8).
+        """Cancel an in-doubt formation transaction, by rewriting a member record to change its revision.
 
-        The record's content stays the same. If its suspicion mark were removed, other starting nodes would conclude
-        that the previous coordinator is alive, and back off.
+        The record stays marked as suspected. Otherwise other starting nodes would conclude that the previous
+        coordinator is alive, and back off (design §4, rule 8).
         """
         unsettled = self.unsettled
         if unsettled is None or purposes.FormCluster() in context.busy:
@@ -152,10 +152,10 @@ class ClusterFormation:
 
     @staticmethod
     def _forming_condition(context: StepContext, old: Versioned[MemberRecord] | None) -> str:
-        """Return the name of the condition that lets this node form the cluster; "" if none is met (rule 13).
+        """Return the name of the condition that lets this node form the cluster; "" if none is met.
 
         Each condition ensures that heartbeat acks cannot extend the previous coordinator's lease. Otherwise there could
-        be two coordinators.
+        be two coordinators (design §4, rule 13).
         """
         up = context.view.up()
         # The previous coordinator needs this node's acknowledgement, and does not get it.

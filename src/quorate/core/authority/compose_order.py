@@ -1,7 +1,7 @@
-"""Build the order: the desired state that the daemon sends to its sentinel, the process that enforces the lease.
+"""Build the `Order` message, with which the daemon configures the sentinel (the process that enforces the lease).
 
-The order says which nodes the sentinel monitors, whose heartbeats it acknowledges, and whose acknowledgements it needs
-(design §4 rules 2, 4, 5, 8 and 11). The order also says whether all resources of this node must stop (rule 3).
+The message says which nodes the sentinel monitors, whose heartbeats it acknowledges, and whose acknowledgements it
+needs. The message can also demand that all resources of this node stop (design §4, rules 2 to 5, 8 and 11).
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ class MembershipTasks(MutableState):
 def build_sentinel_order(
     context: StepContext, duties: MembershipTasks, *, serial: int, up: bool, leads: bool, leaving: bool
 ) -> Order:
-    """Build the order (the complete desired state) that the daemon sends to its sentinel process.
+    """Build the `Order` message: the complete desired state for the process that enforces the lease.
 
-    `up` says whether this node is recorded as up, and `leads` whether it is the coordinator.
+    `up` says whether etcd records this node as up. `leads` says whether this node is the coordinator.
     """
     view = context.view
     known = view.coordinator
@@ -86,9 +86,9 @@ def _low_rate_peers(context: StepContext, others: tuple[Peer, ...]) -> tuple[Pee
 
 
 def _must_stop_all(context: StepContext) -> bool:
-    """Return True if all resources on this node must stop, because its groups may start elsewhere (design §4, rule 3).
+    """Return True if all resources on this node must stop, because its groups may start elsewhere.
 
-    That is so if this node was expelled, declared down or evicted, or if its member record is from another join.
+    This node was then expelled, declared down or evicted, or etcd records another membership session for it.
     """
     me = context.view.members.get(context.node)
     if not context.view.is_listed(context.node):

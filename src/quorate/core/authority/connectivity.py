@@ -38,8 +38,8 @@ def symmetric_adjacency(rows: Mapping[int, frozenset[int]]) -> dict[int, frozens
 def maximum_clique(nodes: frozenset[int], pairs: Mapping[int, frozenset[int]], coordinator: int) -> frozenset[int]:
     """Return the largest fully connected set of nodes (a maximum clique).
 
-    Ties go to the set with the coordinator, then to the set with the lowest ids. The search takes exponential time, so
-    independent clusters of broken links are searched separately.
+    Among sets of equal size, one that contains the coordinator wins. If a tie remains, the lowest node numbers win. The
+    search takes exponential time, so unrelated groups of broken links are searched separately.
     """
     kept: frozenset[int] = frozenset()
     waiting = set(nodes)
@@ -78,11 +78,11 @@ def choose_partition_remedy(
 ) -> PartitionRemedy | None:
     """Decide whether a partial partition makes the coordinator resign or expel nodes; None for neither.
 
-    `rows[n]` are the heartbeat peers of node n, as reported in n's heartbeats. Unreachable nodes have no entry.
-    `written[n]` are the nodes whose heartbeats n receives, as reported in etcd.
+    `rows` and `written` both map a node to its heartbeat peers. `rows` comes from heartbeats, and so lacks unreachable
+    nodes. `written` comes from the nodes' reports in etcd.
 
-    A node that reaches etcd but has no heartbeat path to the coordinator's side is not expelled. Only its heartbeat
-    port is blocked, and it renews its lease through etcd.
+    A node that reaches etcd, but has no direct or indirect heartbeat path to the coordinator, is not expelled. Only its
+    heartbeat port is blocked, and it renews its lease through etcd.
     """
     pairs = symmetric_adjacency({**rows, **_written_pairs(up - rows.keys(), written)})
     up = frozenset(node for node in up if node == coordinator or pairs.get(node, frozenset()) & up)
@@ -112,7 +112,7 @@ def _connected_component(coordinator: int, pairs: Mapping[int, frozenset[int]]) 
 
 
 def _written_pairs(not_heard: frozenset[int], written: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]]:
-    """Return the two-way heartbeat links among the nodes `not_heard`. Missing reports count as full connectivity."""
+    """Return the two-way heartbeat links among `not_heard`. A node without a report is taken to hear all."""
     hears = {node: written.get(node, not_heard) & not_heard - {node} for node in not_heard}
     return {node: frozenset(other for other in row if node in hears[other]) for node, row in hears.items()}
 

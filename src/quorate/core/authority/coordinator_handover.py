@@ -1,6 +1,6 @@
 """Move the coordinator (leader) role to another node, after a partial partition or a resignation.
 
-This module declares no node down. `resolve_partitions` only returns the nodes that the caller must expel.
+This module only selects the nodes to expel after a partition. The caller must declare them down.
 """
 
 from __future__ import annotations
@@ -42,8 +42,8 @@ class CoordinatorHandover:
     def resolve_partitions(self, context: StepContext, cut_off: frozenset[Peer]) -> tuple[int, ...]:
         """Resolve a partial network partition, and return the nodes that must be expelled (design §4).
 
-        The coordinator may instead resign in favor of a better connected node. `cut_off` are the peers that proved
-        through etcd that they are alive, but have long sent no heartbeats.
+        The coordinator may instead resign in favor of a better connected node. `cut_off` are the peers that still write
+        to etcd, but whose heartbeats have been missing for a long time.
         """
         heard, node = context.report.heard, context.node
         up = frozenset(context.view.up())
@@ -92,10 +92,10 @@ class CoordinatorHandover:
         return choose_partition_remedy(node, up, rows, written)
 
     def take_over(self, context: StepContext, known: Versioned[CoordinatorRecord], why: str) -> None:
-        """Make this node the coordinator, with the next epoch (term number; design §4, rule 12).
+        """Make this node the coordinator, and begin a new epoch (leadership term).
 
-        No lease has to expire first, because the previous coordinator has resigned or is down. Better connected nodes
-        try first, then nodes with lower numbers.
+        No lease has to expire first, because the previous coordinator has resigned or is down. Nodes with more
+        heartbeat peers try earlier; on a tie, the lower node number goes first (design §4, rule 12).
         """
         epoch, node = known.record.epoch, context.node
         if known.record.node == node and self.resigned_epoch == epoch:

@@ -1,11 +1,11 @@
-"""Suspect unreachable nodes, and declare them down once nothing can run on them (design §4).
+"""Suspect unreachable nodes, and declare them down once nothing can run on them (design §4, rules 5 to 10).
 
-A node renews its lease through heartbeat acknowledgements or through etcd, so both ways are closed first. The steps
-are: stop acknowledging the peer, mark it as suspected in etcd, wait for its lease to expire, and declare it down (rules
-5 to 8 and 10).
+A peer can renew its lease through heartbeat acknowledgements or through etcd, and both must be prevented. So this node
+stops acknowledging the peer, and marks it as suspected in etcd. It then waits for the peer's lease to expire, and
+declares the peer down.
 
-The next step is always derived from the current state, so a lost message can delay a step, but never causes a wrong
-one. The module `membership` decides which peers to suspect.
+Each step is derived from the current state, so a lost message can only cause a delay. The module `membership` decides
+which peers to suspect.
 """
 
 from __future__ import annotations
@@ -94,10 +94,10 @@ class FailureDetector:
         return tuple(one.unsettled for one in self.by_peer.values() if one.unsettled is not None)
 
     def unreachable_but_alive(self, now: float, context: StepContext, *, suspicions: int = 0) -> frozenset[Peer]:
-        """Return the peers that proved through etcd that they are alive, but still send no heartbeats.
+        """Return the peers that refuted a suspicion through etcd, but still send no heartbeats.
 
-        The proof must be at least `suspicions` suspicion timeouts old, and younger than the backoff
-        (`SUSPICION_BACKOFF_FACTOR`).
+        A peer is included from `suspicions` times the suspicion timeout after its refutation, until its backoff ends.
+        After the backoff, the peer may be suspected again.
         """
         limit = SUSPICION_BACKOFF_FACTOR * context.timings.declaration_wait_s
         return frozenset(
@@ -167,7 +167,7 @@ class FailureDetector:
         return context.view.changed_since(unsettled.guarded_key, unsettled.guarded_revision)
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Note that the sentinel (lease supervisor) will not acknowledge new suspects from order `serial` on."""
+        """Record `serial` as the first message that tells the lease supervisor to stop acking a suspect."""
         for suspicion in self.by_peer.values():
             if suspicion.order_serial == 0:
                 suspicion.order_serial = serial
@@ -231,10 +231,10 @@ class FailureDetector:
         self._declare_down(suspicion, known, context, "lease_over", takeover=takeover)
 
     def _limit_reached(self, suspicion: Suspicion, context: StepContext) -> bool:
-        """Return True if the cluster declared so many nodes down recently that an operator must confirm the next one.
+        """Return True if the cluster declared so many nodes down recently that an operator must confirm more.
 
-        Many failures in a short time often have a common cause, which further failovers could spread. A node that is
-        back and asks to be admitted may always be declared down. Declarations in flight count as committed.
+        Many failures in a short time often have a common cause, which further failovers could spread. Uncommitted
+        declarations count toward the limit. The limit does not apply to a node that asks to join again.
         """
         left = context.view.expulsions_left
         if left is None or suspicion.peer.node in context.view.joins:

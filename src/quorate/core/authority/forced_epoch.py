@@ -1,6 +1,6 @@
 """Detect from a peer's heartbeats that an operator has forced quorum on that peer (decisions 0033 and 0279).
 
-A forced quorum begins a new *timeline* of etcd. The upper digits of the epoch (the leader's term) are its number.
+Forcing quorum forks etcd's history into a new timeline, numbered by the high digits of the epoch (the leader's term).
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ LEGACY_FORCED_EPOCH_INCREMENT: Final = 1000
 
 
 def timeline_of(epoch: int) -> int:
-    """Return the timeline number of an epoch: 0 at first, and higher after each forced quorum."""
+    """Return the timeline number encoded in a coordinator term. Each forced quorum raises this number."""
     return epoch // EPOCHS_PER_TIMELINE
 
 
@@ -36,10 +36,10 @@ def peers_on_older_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
 
 
 def is_superseded(epoch: int, heard: Iterable[Heard]) -> bool:
-    """Return True if a peer's heartbeats show that quorum was forced after `epoch`, the epoch of this node's cache.
+    """Return True if a peer's heartbeats show that quorum was forced after the coordinator term `epoch`.
 
-    An etcd watch cannot update such a cache, because the new etcd cluster reuses revisions for different changes.
-    Return False for epoch 0 (an empty cache).
+    This node's cache is then obsolete, and an etcd watch cannot repair it, because the new etcd cluster reuses revision
+    numbers. Return False if `epoch` is 0, which means an empty cache.
     """
     return epoch > 0 and any(
         one.acting and not one.silent and one.epoch > epoch + LEGACY_FORCED_EPOCH_INCREMENT // 2 for one in heard

@@ -72,7 +72,7 @@ class PeerTimings:
 
 
 def locality_of(one: NodeLocation, other: NodeLocation) -> Locality:
-    """Classify the link between two nodes as same-subnet, cross-subnet or cross-site. Names ignore case."""
+    """Classify a link as same-subnet, cross-subnet or cross-site, comparing names case-insensitively."""
     if one.site.casefold() != other.site.casefold():
         return "cross_site"
     shared = {name.casefold() for name in one.networks} & {name.casefold() for name in other.networks}
@@ -93,9 +93,9 @@ def peer_timings_of(settings: HeartbeatSettings, node: int, locations: Mapping[i
 
 
 def transition_timings(previous: PeerTimings, wanted: PeerTimings) -> PeerTimings:
-    """Return the timings to use during a change: for each peer, the shorter interval and the longer timeout.
+    """Return the heartbeat timings to use while the cluster changes from `previous` to `wanted`.
 
-    With these, no node is suspected to be down, whether it uses the `previous` or the `wanted` timings.
+    Each peer gets the shorter interval and the longer timeout, so that no healthy node is suspected to be down.
     """
     nodes = previous.by_node.keys() | wanted.by_node.keys()
     return PeerTimings(
@@ -105,10 +105,10 @@ def transition_timings(previous: PeerTimings, wanted: PeerTimings) -> PeerTiming
 
 
 def routed_peer_addresses(own: Mapping[str, str], peer: Mapping[str, str]) -> dict[str, str]:
-    """Map each network of this node to the heartbeat address of a peer that is reachable only through a router.
+    """Map each network of this node to the heartbeat address of a peer that is behind a router.
 
-    The result is empty if the two nodes share a network. Otherwise their networks are paired in sorted order, so that
-    both nodes choose the same paths. Networks without a partner carry no heartbeats.
+    The result is empty if the two nodes share a network. Otherwise the networks of the two nodes are sorted and paired,
+    so that both nodes choose the same paths. If one node has more networks, the extra ones carry no heartbeats.
     """
     if own.keys() & peer.keys():
         return {}

@@ -3,12 +3,12 @@
 This state machine runs in the sentinel, the node's supervisor process, and follows the rules of design §4. The methods
 of `Lease` do no I/O: they return effects, which the caller must execute.
 
-A renewal counts from when its request was sent. So a delayed response cannot extend the lease beyond the time for which
-other nodes wait (rule 1).
+A renewed lease starts when the renewal request was sent. So a delayed response cannot make the lease outlast the other
+nodes' wait.
 
 When the lease expires, the sentinel freezes the groups that allow freezing, and stops the others (self-fencing). A
-renewal thaws the frozen groups (rule 15). Once all groups have stopped, the sentinel tells the other nodes, which take
-over immediately. This node must then rejoin the cluster to get a new lease (rule 10).
+renewal thaws the frozen groups. Once all groups have stopped, the sentinel tells the other nodes, which take over
+immediately. This node must then rejoin the cluster to get a new lease.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ LEASE_EXPIRED_REASON: Final = "the lease expired"
 
 @dataclass(frozen=True, slots=True)
 class StopAllResources:
-    """Lease effect: stop all resources of this node's incarnation now, then call `confirm_stopped`."""
+    """Action that `Lease` requests: stop all resources on this node now, then call `confirm_stopped`."""
 
     incarnation: str
     reason: str
@@ -34,7 +34,7 @@ class StopAllResources:
 
 @dataclass(frozen=True, slots=True)
 class PublishLeaseExpiry:
-    """Lease effect: resources may run until `until`, in seconds since boot.
+    """Action that `Lease` requests: announce that the lease expires at `until`, in seconds since boot.
 
     The caller passes this time on to the processes that run resources, the nftables filter and the watchdog.
     """
@@ -47,11 +47,11 @@ class PublishLeaseExpiry:
 
 @dataclass(frozen=True, slots=True)
 class FreezeGroups:
-    """Lease effect: freeze `groups`, stop all other resources, then call `confirm_frozen`.
+    """Action that `Lease` requests: freeze `groups`, stop all other resources, then call `confirm_frozen`.
 
-    The caller must have the kernel kill it unless it issues all commands by the deadline `by`, because frozen processes
-    cannot self-fence. If freezing happens after `freeze_by`, resources may already be stopping, and the caller must
-    revoke the lease.
+    Frozen processes cannot self-fence. So the caller must arm a kernel timer that kills the caller unless it has issued
+    all commands by the time `by`. If the freeze comes after `freeze_by`, resources may already be stopping, and the
+    caller must revoke the lease.
     """
 
     groups: frozenset[str]
@@ -61,21 +61,21 @@ class FreezeGroups:
 
 @dataclass(frozen=True, slots=True)
 class KillFrozenGroups:
-    """Lease effect: kill all frozen groups except `groups` without thawing them, then call `confirm_frozen`."""
+    """Action that `Lease` requests: kill the frozen groups not in `groups`, then call `confirm_frozen`."""
 
     groups: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True)
 class ThawGroups:
-    """Lease effect: thaw the frozen groups. The kernel must kill the caller if it misses the deadline `by`."""
+    """Action that `Lease` requests: thaw the frozen groups by the time `by`, or be killed by the kernel."""
 
     by: float
 
 
 @dataclass(frozen=True, slots=True)
 class ReportDaemonHang:
-    """Effect: report that the daemon has made no progress within the hang timeout."""
+    """Action that `Lease` requests: report that the daemon has made no progress within the hang timeout."""
 
     age_s: float
 
@@ -157,7 +157,7 @@ class Lease:
 
     @property
     def phase(self) -> LeasePhase:
-        """The lifecycle phase of the lease of this node's current incarnation."""
+        """The lifecycle phase of this node's lease."""
         incarnation = self.order.incarnation
         if incarnation == "":
             return LeasePhase.NONE
@@ -173,13 +173,14 @@ class Lease:
     def times(self) -> LeaseTimes:
         """The lease duration and self-fencing time that apply to the next renewals.
 
-        A member uses the values in its etcd record, because other nodes base their waits on those (design §4, rule 17).
+        A member uses the values in its etcd record, because these tell other nodes how long to wait (design §4, rule
+        17).
         """
         return self.order.lease_times or self.timings.lease_times
 
     @property
     def revoked(self) -> bool:
-        """True if the lease can no longer be granted or renewed until the node joins the cluster anew (rule 10)."""
+        """True if this node cannot get a lease until it rejoins the cluster (design §4, rule 10)."""
         return self.phase in NON_RENEWABLE_PHASES
 
     def is_valid(self, now: float) -> bool:
@@ -191,7 +192,7 @@ class Lease:
         return self.is_valid(now) or self.phase not in PHASES_WITH_RESOURCES or self.phase is LeasePhase.SUSPENDED
 
     def is_valid_or_suspended(self, now: float) -> bool:
-        """Return True if the lease is valid, or has expired and the groups are or will be frozen, not stopped."""
+        """Return True if the lease is valid, or if its expiry freezes the groups instead of stopping them."""
         about_to_freeze = self.phase is LeasePhase.GRANTED and self.limits is not None and now < self._freeze_by
         return self.is_valid(now) or about_to_freeze or self.suspension is not None
 
@@ -230,9 +231,9 @@ class Lease:
         return max(self._store_role_until, by_all)
 
     def _acknowledged_by_all(self) -> float:
-        """Return the latest time since which every required peer has acknowledged a heartbeat, or 0.0.
+        """Return the send time of the newest heartbeat that all required peers have acknowledged, or 0.0.
 
-        Times are those at which the heartbeats were sent. The result is cached, because this runs for every datagram.
+        The result is cached, because this method runs for every datagram.
         """
         order = self.order
         if self._calculated_for is not order:
@@ -278,8 +279,8 @@ class Lease:
     def apply_order(self, order: Order, now: float) -> tuple[LeaseEffect, ...]:
         """Apply the desired state that the daemon sent, and return the effects for the caller to execute.
 
-        An order for a new incarnation (membership session) is deferred until all resources have stopped, because other
-        nodes take a new incarnation as evidence of that.
+        If `order` begins a new membership session, it is deferred until all resources have stopped. Other nodes take a
+        new session as evidence that the old resources are gone.
         """
         self.record_progress(now)
         previous = self.order.incarnation
@@ -347,10 +348,10 @@ class Lease:
         self._progress_at, self._hung = now, False
 
     def acknowledge(self, heartbeat: Heartbeat, now: float) -> Acknowledgement | None:
-        """Return the acknowledgement of a heartbeat; None if this node must not acknowledge it (rules 2 and 4).
+        """Return the acknowledgement of a heartbeat; None if this node must not acknowledge it.
 
         An acknowledgement extends the sender's lease. A suspected peer gets none, because this node is waiting for that
-        lease to expire.
+        lease to expire (design §4, rules 2 and 4).
         """
         order = self.order
         sender = heartbeat.sender
@@ -368,9 +369,10 @@ class Lease:
         return sender.node == self.order.coordinator and not self.revoked
 
     def acknowledgement_in(self, heartbeat: Heartbeat, sent_at: float) -> Acknowledgement | None:
-        """Return the ack that a peer's `heartbeat` carries for the heartbeat that this node sent at `sent_at`.
+        """Return the acknowledgement that is piggybacked on a peer's `heartbeat`.
 
-        Return None if `sent_at` is before the start of this node's current incarnation (membership session).
+        `sent_at` is when this node sent the acknowledged heartbeat. Return None if that was before this node last
+        joined.
         """
         if sent_at <= self._began_at:
             return None
@@ -401,7 +403,7 @@ class Lease:
         return ()
 
     def confirm_stopped(self, incarnation: str, now: float) -> tuple[LeaseEffect, ...]:
-        """Record that all resources of `incarnation` have stopped, so that the sentinel tells the other nodes."""
+        """Record that all resources of the membership session `incarnation` have stopped."""
         self.ended = incarnation
         if self._ending == incarnation:
             self._ending = ""

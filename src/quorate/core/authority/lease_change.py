@@ -53,7 +53,7 @@ class LeaseTimeAdjuster:
             self._shorten(context, self._followed_at + recorded.declaration_wait_s)
 
     def _lengthen(self, context: StepContext, times: LeaseTimes) -> None:
-        """Write longer lease times to etcd, even if unchanged, so that a delayed write of shorter ones fails."""
+        """Write the lease times to etcd even if unchanged, so that a delayed write of shorter times fails."""
         if self._record(context, times):
             context.log_rule(17, "record a longer lease", context.node)
 

@@ -73,7 +73,7 @@ class Membership:
         suspicion_delay: type[SuspicionDelay] = SuspicionDelay,
         lease_change: type[LeaseTimeAdjuster] = LeaseTimeAdjuster,
     ) -> None:
-        """Initialize the state machine. The last six arguments inject the classes that implement the protocol."""
+        """Initialize the state machine. The last six arguments can replace the classes of its components."""
         self.node = node
         self.timings = timings
         """The configured lease and self-fencing times, and the slowest heartbeat timing with any peer."""
@@ -119,7 +119,7 @@ class Membership:
     # ---------------------------------------------------------------- queries
 
     def is_up(self, view: AuthorityView) -> bool:
-        """Return True if the store records this incarnation of the node as up."""
+        """Return True if etcd records this node as up in its current membership session."""
         me = view.members.get(self.node)
         return me is not None and me.record.state == "up" and me.record.incarnation == self.incarnation != ""
 
@@ -169,7 +169,7 @@ class Membership:
     def step(
         self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]
     ) -> MembershipStepResult:
-        """Run one step of the membership protocol. `busy` are the purposes of the etcd requests in flight."""
+        """Run one step of the membership protocol. `busy` identifies the etcd requests that are in flight."""
         if not self._adopted:  # send no new order until the previous daemon's state is known
             return MembershipStepResult(self._order, (), (), None)
         if view.position.revision == 0 and not self.leaving:
@@ -213,10 +213,10 @@ class Membership:
         )
 
     def adopt(self, report: Report) -> None:
-        """After a daemon restart, restore the previous daemon's state from the sentinel's (supervisor's) report.
+        """After a daemon restart, restore the previous daemon's state from the supervisor process's report.
 
-        The state includes in-doubt transactions, whose nodes must still get no heartbeat acks (design §4, rule 8). Only
-        the sentinel's first report contains this state, so call this method as soon as that report arrives.
+        Only the first report contains this state, so call this method as soon as that report arrives. A node that an
+        in-doubt transaction may declare down must still get no heartbeat acks (design §4, rule 8).
         """
         previous = report.order
         if previous is None or self._adopted:
@@ -265,10 +265,10 @@ class Membership:
             self._join_or_form(context)  # an evicted node neither asks to be admitted nor forms
 
     def _keeps_others_from_forming(self, context: StepContext, me: Versioned[MemberRecord]) -> bool:
-        """Return True if this node must declare itself down, so that a joining node can form the cluster (rule 13).
+        """Return True if this node must declare itself down, so that a joining node can form the cluster.
 
-        That is so if this node has lost its lease but cannot stop its resources, and no coordinator exists to declare
-        it down. The node first waits as long after its lease expiry as a coordinator would.
+        This applies if the node has lost its lease, cannot stop its resources, and has no coordinator to declare it
+        down. The node first waits as long after its lease expiry as a coordinator would (design §4, rule 13).
         """
         view, report = context.view, context.report
         if not report.is_ending or report.incarnation != self.incarnation or view.expulsions_left == 0:
@@ -279,7 +279,7 @@ class Membership:
         return bool(joining) and has_waited and not any(one.acting for one in heard)
 
     def _lease_end(self, context: StepContext) -> float:
-        """Return the wall-clock time at which the last lease expired; without one, when this node began to join."""
+        """Return the Unix time of the last lease expiry, or of the join attempt if there was no lease yet."""
         return context.wall_s - max(0.0, context.now - (context.report.lease_until or self._incarnation_began_at))
 
     def _begin_incarnation(self, context: StepContext) -> None:
@@ -388,7 +388,7 @@ class Membership:
     # ---------------------------------------------------------------- responses
 
     def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        """Process the outcome of an etcd request. Return the lease renewal that it justifies, or None."""
+        """Process the outcome of an etcd request. Return a `Renewal` if the outcome renews the lease."""
         purpose = request.purpose
         assert isinstance(purpose, purposes.MembershipPurpose)
         if isinstance(outcome, ResponseOutcome):

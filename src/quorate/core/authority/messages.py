@@ -16,7 +16,7 @@ from quorate.model.quorum.member_log import RaftLogPosition
 
 
 class Peer(NamedTuple):
-    """A node number and an incarnation: the id of one membership session of that node, from join to exit."""
+    """Identifies one membership session of a node: the node number and the session id (`incarnation`)."""
 
     node: int
     incarnation: str

@@ -1,8 +1,8 @@
-"""Renew this node's lease through etcd (design §4 rules 3 and 4).
+"""Renew this node's lease through etcd (design §4, rules 3, 4 and 9).
 
-Normally, acknowledged heartbeats renew the lease. If the acknowledgements are missing, the node renews it by reading
-its membership record from etcd, so that healthy groups keep running. If the record marks the node as suspected to be
-down, the node clears that mark. Every response also updates the cache (rule 9).
+Normally, acknowledged heartbeats renew the lease. Without acknowledgements, the node renews the lease by reading its
+membership record from etcd, so that healthy groups keep running. If the record marks the node as suspected to be down,
+the node clears that mark. Every etcd response also updates the node's cache.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ def apply_response(request: Request, result: StoreSnapshot | CommitResult, view:
 
 
 def renewal_from_response(node: int, incarnation: str, request: Request, outcome: ResponseOutcome) -> Renewal | None:
-    """Return the lease renewal that a response to `RenewLease` or `ClearSuspicion` justifies, or None.
+    """Return a `Renewal` if this response to `RenewLease` or `ClearSuspicion` renews the lease, else None.
 
     The renewal counts from when the request was sent, because another node may have marked this node as suspected
     before the response arrived.

@@ -21,7 +21,7 @@ RecordWithLease = TypeVar("RecordWithLease", MemberRecord, JoinRequest)
 
 
 class ReadRequest(LocalValue):
-    """A linearizable read of keys from etcd, tagged with its purpose."""
+    """A request for a linearizable read of keys from etcd."""
 
     purpose: Purpose
     keys: tuple[str, ...]
@@ -50,7 +50,7 @@ class NotExecutedOutcome(LocalValue):
 
 
 class UnknownOutcome(LocalValue):
-    """Outcome of an etcd request: unknown. The request may have been executed, or may be executed later (rule 8)."""
+    """Outcome of an etcd request: unknown. The request may have been executed, or may be executed later."""
 
 
 Outcome = ResponseOutcome | NotExecutedOutcome | UnknownOutcome
@@ -108,7 +108,7 @@ class StepContext(MutableState):
         self.notes.append(RuleLogEntry(rule, branch, node, detail))
 
     def suspicion_s(self, node: int) -> float:
-        """Return how long the heartbeats of `node` may be missing before it is suspected to be down (rule 5)."""
+        """Return how many seconds of missing heartbeats make this node suspect that `node` is down."""
         return self.timings.suspicion_s if self.paces is None else self.paces.of(node).suspicion_s
 
     def timings_with(self, node: int) -> Timings:
@@ -131,7 +131,7 @@ class StepContext(MutableState):
         return next((peer_state for peer_state in self.report.heard if peer_state.peer == peer), None)
 
     def sentinel_confirmed(self, order_serial: int) -> bool:
-        """Return True if the sentinel has applied the daemon's order `order_serial` or a later one; False for 0."""
+        """Return True if the lease supervisor has applied message number `order_serial`; False for 0."""
         return 0 < order_serial <= self.report.serial
 
     def has_confirmed_end(self, peer: Peer) -> bool:
@@ -160,9 +160,9 @@ class StepContext(MutableState):
         return self.wall_s - waited_s - (join_request.record.at_s - join_request.record.stopped_at_s)
 
     def common_stop_time(self) -> float:
-        """Return the wall-clock time at which the whole cluster lost its leases, or 0.0 if that is unknown.
+        """Return the wall-clock time at which all nodes lost their leases, or 0.0 if that is unknown.
 
-        The time is known only if this node has just formed the cluster again, without a reboot in between.
+        The time is known only if this node has just formed the cluster again, and has not rebooted since the outage.
         """
         coordinator, own = self.view.coordinator, self.view.members.get(self.node)
         if coordinator is None or own is None or not coordinator.record.machine_kept_running:
@@ -185,7 +185,7 @@ def attestation_of(record: MemberRecord) -> PowerOffAttestation | None:
 
 
 def lease_times_of(record: MemberRecord, otherwise: LeaseTimes) -> LeaseTimes:
-    """Return the lease and self-fencing times in a node's member record; `otherwise` if it has none."""
+    """Return the lease times in a node's member record, or the default `otherwise` if it has none."""
     return LeaseTimes(record.lease_ms / 1000, record.ending_ms / 1000) if record.lease_ms else otherwise
 
 
@@ -207,5 +207,5 @@ def coordinator_put_op(node: int, epoch: int, *, machine_kept_running: bool = Fa
 
 
 def peer_of(record: MemberRecord) -> Peer:
-    """Return the node and the incarnation that a member record describes."""
+    """Return the `Peer` (node number and membership session) that a member record describes."""
     return Peer(record.node, record.incarnation)

@@ -46,7 +46,7 @@ class Suspension:
         return Suspension(since, groups, not limits, now + FREEZE_TIMEOUT_S) if groups or not limits else None
 
     def deadline(self, limits: SuspendLimitsByGroup) -> float:
-        """Return when the next frozen group reaches its time limit, or the suspension as a whole times out."""
+        """Return the next deadline: the end of a group's or idle node's freeze time, or the freeze timeout."""
         first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_NODE_LEASE_GRACE_S)
         return first if self.settle_by is None else min(first, self.settle_by)
 
@@ -59,5 +59,5 @@ class Suspension:
         return replace(self, groups=groups, settle_by=self.settle_by or now + FREEZE_TIMEOUT_S)
 
     def is_over(self, now: float) -> bool:
-        """Return True if no frozen group is left. On a node that had no groups, a grace period must also pass."""
+        """Return True if no frozen group is left. A node without groups first waits `IDLE_NODE_LEASE_GRACE_S`."""
         return not self.groups and (not self.is_idle or now >= self.since + IDLE_NODE_LEASE_GRACE_S)

@@ -1,7 +1,7 @@
-"""Delay failure detection after an outage of all networks, because links return unevenly (design §4 rule 16).
+"""Delay failure detection after a total network outage, because links recover at different times.
 
 After a switch restarts, its ports come up one by one. Without a delay, the first nodes to regain quorum would take over
-the groups of nodes that are about to return. Safety does not depend on this delay.
+the groups of nodes that are about to return. Safety does not depend on this delay (design §4, rule 16).
 """
 
 from __future__ import annotations
@@ -67,9 +67,9 @@ class SuspicionDelay:
         )
 
     def _revoked(self, context: StepContext) -> Iterator[Peer]:
-        """Yield the peers that etcd records as up, but whose heartbeats have long reported them as not up.
+        """Yield the peers that are up according to etcd, but have long denied that in their own heartbeats.
 
-        A newly admitted peer gets more time, because it reports the same until it learns of its admission.
+        A newly admitted peer gets more time, because it reports itself as not up until it learns of its admission.
         """
         recorded = {peer_of(known.record) for known in context.view.up().values()}
         heard = [one for one in context.report.heard if one.peer in recorded and not one.silent]
@@ -86,9 +86,9 @@ class SuspicionDelay:
                 context.schedule(due)
 
     def _track_lease_expiry(self, context: StepContext) -> None:
-        """Begin the grace period if this node has regained quorum because other nodes are reachable again.
+        """Delay failure detection if this node has regained quorum because other nodes are reachable again.
 
-        If a witness or the quorum storage has replaced a lost node's vote instead, there is no grace period.
+        There is no delay if the vote of a witness or of the quorum resource restored the quorum.
         """
         report, now = context.report, context.now
         # How late the ports of a switch return does not depend on the lease. So a long lease counts as the profile's.

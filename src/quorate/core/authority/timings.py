@@ -1,8 +1,8 @@
 """Define a cluster's heartbeat, lease and etcd timings, and the values derived from them (design §4).
 
 All values are seconds; users see milliseconds (`docs/reference/timings.md`). The heartbeat interval and the failure
-detection (suspicion) timeout can differ for each pair of nodes. The lease duration and the self-fencing time are the
-same on all nodes, except during a change (rule 17).
+detection timeout can differ for each pair of nodes. The lease duration and the self-fencing time are the same on all
+nodes, except while they are being changed.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ class LeaseTimes(NamedTuple):
     def declaration_wait_s(self) -> float:
         """Seconds for which a node must be suspected before it is declared down (design §4, rule 7).
 
-        By then its lease has expired and its resources are stopped or frozen. The drift factor covers a fast clock on
-        the declaring node and a slow one on the suspected node.
+        By then its lease has expired, and its resources are stopped or frozen. The wait includes a margin for clock
+        drift between the nodes.
         """
         return (self.lease_s + self.ending_s) * (1 + MAX_CLOCK_DRIFT) / (1 - MAX_CLOCK_DRIFT)
 
@@ -61,7 +61,7 @@ class HeartbeatTiming:
         return min(self.suspicion_s / 2, 2.5 * self.heartbeat_s)
 
     def max_tolerant(self, other: HeartbeatTiming) -> HeartbeatTiming:
-        """Return the shorter interval and the longer timeout, which work whether a peer uses `self` or `other`."""
+        """Return the shorter interval and the longer timeout of `self` and `other`, which is safe for both."""
         return HeartbeatTiming(min(self.heartbeat_s, other.heartbeat_s), max(self.suspicion_s, other.suspicion_s))
 
     def slowest(self, *others: HeartbeatTiming) -> HeartbeatTiming:
@@ -107,7 +107,7 @@ class Timings:
 
     @property
     def profile_lease_s(self) -> float:
-        """The default lease duration of the timing profile that has the same etcd election timeout."""
+        """The lease duration before user overrides. The etcd election timeout identifies the timing profile."""
         same = (one.lease_s for one in PROFILES.values() if one.store_election_s == self.store_election_s)
         return next(same, self.lease_s)
 
@@ -129,7 +129,7 @@ class Timings:
         return self.renew_margin_with(self.heartbeat_s)
 
     def renew_margin_with(self, heartbeat_s: float) -> float:
-        """Return `renew_margin_s` for a node that gets its acknowledgements at another heartbeat interval."""
+        """Return the remaining lease time that triggers a renewal through etcd, for this heartbeat interval."""
         return self.lease_s - 2 * heartbeat_s - 0.02
 
     @property
@@ -144,8 +144,8 @@ class Timings:
     def store_read_timeout_s(self) -> float:
         """Timeout of one etcd read: slightly more than the etcd election timeout.
 
-        A request is lost if an etcd member forwarded it to a leader that then died. It must be retried while the lease
-        is still valid. `min_lease_s` leaves time for that.
+        A read is lost if an etcd member forwards it to a leader that then dies. The daemon must retry such a read
+        before the lease expires. `min_lease_s` leaves time for the retry.
         """
         return self.store_election_s + 0.03
 
@@ -201,10 +201,10 @@ PROFILES = {"default": DEFAULT_TIMINGS, "fast": FAST_TIMINGS, "wide": WIDE_TIMIN
 
 
 def effective_timings(profile: str, delay_ms: int = 0, threshold: int = 0, lease_ms: int = 0) -> Timings:
-    """Return a timing profile's values, with overrides for the heartbeat interval, threshold and lease duration.
+    """Return a timing profile's values, with the user's overrides applied. 0 means no override.
 
-    `threshold` is the number of heartbeats that may be missed. An override of 0 keeps the profile's value. If
-    `threshold` is 0, a longer lease also raises the number of heartbeats that may be missed.
+    `delay_ms` is the heartbeat interval, and `threshold` the number of heartbeats that may be missed. Unless
+    `threshold` is given, a longer `lease_ms` also raises this number.
     """
     timings = PROFILES[profile]
     if not (delay_ms or threshold or lease_ms):

@@ -1,7 +1,7 @@
 """Debounce the results of a node check (such as a gateway ping), and decide when to write them to etcd.
 
-A node writes a result when the check's state changes, or to confirm that a check which has failed on another node still
-passes here (decision 0252).
+A node writes its result when the result changes. If the check fails on another node, this node also confirms that it
+still passes the check (decision 0252).
 """
 
 from __future__ import annotations

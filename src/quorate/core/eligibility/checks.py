@@ -66,16 +66,16 @@ def checks_fixed_by_move(
 
 
 def has_passed_since_failure(view: ClusterView, gain: Reason, other: int) -> bool:
-    """Return True if the node `other` has rerun and passed a check since it learned of the failure `gain`."""
+    """Return True if node `other` reran and passed a check after it learned of another node's failure."""
     failed, passed = (node_check_report(view, gain.subject, node) for node in (gain.node, other))
     return failed is not None and passed is not None and passed.record.tried_at_revision >= failed.revision
 
 
 def node_check_penalty(view: ClusterView, group: GroupSpec, node: int) -> int:
-    """Return a node's placement penalty: 2 per failed node check, plus 1 if any check is recovering or unreported.
+    """Return a node's placement penalty: 2 per failed node check, plus 1 if any is recovering or unreported.
 
-    Unreported checks do not count on the group's owner. Otherwise the first node to report after a cold start would get
-    all groups.
+    The group's owner gets no penalty for unreported checks. Otherwise the first node to report after a cold start would
+    get all groups.
     """
     codes, known = [one.code for one in _obstacles(view, group, node)], view.assignments.get(group.id)
     is_owner = known is not None and known.record.owner == node

@@ -13,7 +13,7 @@ from quorate.model.resources.workload import Reason, ResourceSpec
 
 
 def types_to_check(view: ClusterView, members: Iterable[ResourceSpec]) -> tuple[str, ...]:
-    """Return the types of the resources `members` that are custom, or that some node reports as unusable."""
+    """Return those resource types of `members` that a node may lack: custom ones, and any reported unusable."""
     missing = {name for known in view.types.values() for name in known.record.unusable} | view.registered_types.keys()
     return tuple(spec.type for spec in members if spec.type in missing) if missing else ()
 
@@ -40,7 +40,7 @@ def unreported_type_reason(view: ClusterView, node: int, types: Iterable[str]) -
 
 
 def type_report(view: ClusterView, node: int) -> ResourceTypesStatus:
-    """Return what a node has last reported about resource types."""
+    """Return a node's last report on which resource types it can use."""
     known = view.types.get(node)
     return known.record if known is not None else ResourceTypesStatus()
 

@@ -27,7 +27,7 @@ def missing_unit_reason(view: ClusterView, node: int, units: Iterable[str]) -> R
 
 
 def clean_stop_reason(view: ClusterView, spec: ResourceSpec) -> str:
-    """Return why a resource's systemd unit needs a proper stop, not just a kill; empty if a kill is enough."""
+    """Return why killing a resource's systemd unit is not enough to stop it safely; empty if it is enough."""
     unit = unit_name_of_type(spec.type)
     reports = view.units.values() if unit else ()
     return next((why for known in reports if (why := known.record.needs_stop.get(unit))), "")

@@ -1,4 +1,4 @@
-"""Determine whether commits on a primary block, because it has fewer standbys than `required_standbys`."""
+"""Determine whether commits on a primary are blocked because fewer than `required_standbys` are connected."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def eligible_standbys(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
 
 
 def standbys_after_pending_changes(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
-    """Return the nodes that count toward `required_standbys` now, and still will after pending user requests."""
+    """Return the healthy standbys that count toward `required_standbys` and await no restart or rebuild."""
     return eligible_standbys(view, spec) & healthy_replicas(view, spec)
 
 

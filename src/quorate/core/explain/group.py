@@ -104,7 +104,7 @@ class GroupStateExplanation(LocalValue):
     """Failures that resources report about their components while they keep running."""
 
     def causes(self) -> tuple[str, ...]:
-        """Return the root causes in `why_not_running`, omitting resources that only wait for a failed one."""
+        """Return the root causes why the group does not run. Resources that wait for a failed one are omitted."""
         if not any(self.resource_steps.values()):
             return self.why_not_running
         return tuple(why for why in self.why_not_running if self.remedies_for(why) or why not in self.resource_steps)

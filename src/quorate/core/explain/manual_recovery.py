@@ -1,6 +1,6 @@
 """Suggest the command that recovers a group which stays down until an operator acts (design §1, promise 6).
 
-Other errors cover unconfirmed fencing, failed stops, and failover that is suspended after too many node losses.
+This module does not cover pending fencing, failed stops or suspended failover. The status reports those separately.
 """
 
 from __future__ import annotations

@@ -82,7 +82,7 @@ def _describe_trigger(view: ClusterView, current: Assignment, first: Reason, whe
 
 
 def down_since_s(member: MemberRecord) -> float:
-    """Return the wall-clock time at which a node stopped or failed. It may have been declared down much later."""
+    """Return the Unix time at which a node stopped or failed, which can be long before it was declared down."""
     return member.at_s if member.proof == "released" else member.stopped_at_s or member.at_s
 
 
@@ -92,7 +92,7 @@ def describe_down_cause(member: MemberRecord, when: Callable[[float], str]) -> s
 
 
 def _lost_at_s(view: ClusterView, current: Assignment, node: int) -> float:
-    """Return when the failure of `node` that preceded the group's placement `current` occurred; 0.0 if unknown."""
+    """Return the Unix time of the failure of `node` that led to the assignment `current`; 0.0 if unknown."""
     for incident in (known.record for known in view.incidents.values()):
         ended_s = incident.began_s + incident.duration_ms / 1000 + MAX_CLOCK_SKEW_S
         if incident.cause == "node_lost" and node in incident.nodes and incident.began_s <= current.at_s <= ended_s:

@@ -1,8 +1,8 @@
 """Suggest remedies to the administrator: for a down node, missing votes, an unplaceable group, or maintenance.
 
-The status, explanations and error messages all use this module, so their advice is consistent. It never suggests
-starting a node that is already running. If the witness is a file or object store (a light witness), it never suggests
-adding a node, because a third node would not vote.
+The status, explanations and error messages all use this module, so their advice is consistent. The advice is never to
+start a node that is already running. With a file or object store as witness, only two nodes vote, so the advice is
+never to add a node.
 """
 
 from __future__ import annotations
@@ -42,8 +42,8 @@ def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
 def runs_without_admission(view: ClusterView, node: int) -> bool:
     """Return True if a node is not a cluster member, but is running: it asks to join or sends heartbeats.
 
-    If the node stopped cleanly, heartbeats that were reported before the stop are ignored. In a large cluster, so are
-    heartbeats that were reported before a failure.
+    Reports of heartbeats from before the node's clean stop are ignored. In a large cluster, the same applies after a
+    failure, because reports are updated more slowly there.
     """
     if node in view.authority.up():
         return False
@@ -97,9 +97,9 @@ def version_mismatch_remedy(view: ClusterView, name: str) -> str:
 def steps_to_make_nodes_eligible(
     placement_state: PlacementState, group: GroupSpec, against: Iterable[Reason]
 ) -> list[str]:
-    """Return, for each node that a reason in `against` excludes, how an operator can make it eligible for the group.
+    """Return the operator steps that would let each rejected node run the group.
 
-    A node is omitted if no action helps, because its obstacle is transient or depends on other groups.
+    `against` are the reasons for the rejections. A node is omitted if its obstacle is transient or due to other groups.
     """
     requirements = replace(requirements_of(placement_state, group, runs=None, room=True), allowed=None)
     nodes = (reason.node for reason in against if reason.code != "excluded_this_round")

@@ -193,7 +193,7 @@ def _describe_waits(
 
 
 def describe_next_restart(resource: ResourceSpec, state: ResourceStatus, wall_s: float) -> str:
-    """Return which restart of a failed resource is next, and when it is due."""
+    """Describe a failed resource's next restart, such as "restart 2 of 3", and when it is due."""
     left_s = max(state.restart_at_s - wall_s, 0)
     return f"restart {state.restarts} of {resource.restart_threshold}, which is due in {format_time_span(left_s)}"
 

@@ -34,10 +34,10 @@ def decide_batch(
     *,
     take: Callable[[Decision, PlacementState], bool],
 ) -> DecisionBatch:
-    """Make placement decisions for the groups in `due`: the cluster's core group first, then by priority.
+    """Make placement decisions for the groups in `due`: first the cluster's own group, then by priority.
 
-    `take` is called with each decision before it is applied. If it returns False, the batch is full, and the remaining
-    groups are left for the next one.
+    The callback `take` gets each decision before it is applied. If `take` returns False, the batch is full, and the
+    remaining groups are left for the next batch.
     """
     placement_state, full = PlacementState(view, decision_time.wall_s), False
     made: dict[str, Decision] = {}
@@ -82,7 +82,7 @@ def _with_operation_id(view: ClusterView, decision: Decision) -> Decision:
 
 
 def intent_after_decision(view: ClusterView, decision: Decision) -> GroupIntent | None:
-    """Return the group's desired state without the move request that `decision` completes; None if unchanged."""
+    """Return the group's desired state with the completed move request removed; None if there is none."""
     intent = view.intents.get(decision.assignment.group)
     if decision.finishes_move is None or intent is None or intent.record.move is None:
         return None

@@ -1,8 +1,8 @@
-"""Place the instances of a cloned group, and move the groups that need an instance (decision 0259).
+"""Place the instances of a cloned group, and move the groups that depend on an instance (decision 0259).
 
-Each instance has an assignment: an etcd record that tells a node to run or stop it. The assignment is deleted once the
-node has reported the stop or is fenced. A new instance starts only while fewer than the configured number may be
-active.
+Each instance has an assignment: an etcd record that tells a node to run or stop the instance. The coordinator deletes
+the assignment once the node has reported the stop or is fenced. Until then, the instance counts toward the configured
+number of instances.
 
 Transactions that write assignments are serialized. Otherwise a delayed transaction and a newer one could each start the
 last allowed instance (design §4 rule 14).
@@ -53,7 +53,7 @@ def decide_instances(placement_state: PlacementState, group: GroupSpec, time: De
 
 
 def instance_may_be_active(view: ClusterView, current: Assignment) -> bool:
-    """Return True unless the clone instance assigned by `current` is confirmed stopped or its node fenced."""
+    """Return True unless the clone instance is confirmed stopped, or its node has been fenced."""
     if not view.owner_is_up(current):
         return fencing_shortfall(view, current.group) is not None
     status = view.group_status(current)
@@ -176,7 +176,7 @@ class _ClonePlanner:
         return is_kept
 
     def _stop_if_misplaced(self, current: Assignment) -> bool:
-        """Return True if a clone instance should not run on its node. If so, stop it unless it is still needed."""
+        """Return True if a clone instance is on the wrong node, and stop the instance if nothing needs it."""
         why = self._reason_to_stop(current)
         if why is None:
             return False

@@ -2,8 +2,8 @@
 
 Groups use this record to wait for their usual nodes, instead of all starting on the first node that boots.
 
-A node that forms the cluster records itself as member and as coordinator (leader) in one transaction (rule 13). So a
-cold start is recognized by these two records having the same etcd revision.
+A node that forms the cluster writes its member record and the coordinator (leader) record in one transaction. So equal
+etcd revisions of these two records indicate a cold start (design §4, rule 13).
 """
 
 from __future__ import annotations

@@ -34,10 +34,10 @@ def move_with_colocated_groups(
     *,
     is_down: bool,
 ) -> DecisionResult | None:
-    """Call `leave` to decide on moving a group, and add moves for the groups that must be colocated with it.
+    """Decide on moving a group together with the groups that must be colocated with it.
 
-    If the group still works (`is_down` is False), nodes that are worse for any of the colocated groups are excluded.
-    Otherwise the groups would move back.
+    The callback `leave` decides the move of `group` itself. Unless the group is down, the target must be at least as
+    good for every colocated group. Otherwise the groups would move back.
     """
     view, bound = state.view, _bound_groups(state, group, current.owner)
     if not bound:
@@ -64,7 +64,7 @@ def move_with_colocated_groups(
 
 
 def _bound_groups(state: PlacementState, group: GroupSpec, owner: int) -> list[GroupSpec]:
-    """Return copies, without `affinity_enforced`, of the groups that must move with `group`; [] if any cannot move."""
+    """Return the groups that must move with `group`, with `affinity_enforced` off; [] if one cannot move."""
     if not group.affinity_enforced:
         return []
     view, found = state.view, [group]

@@ -1,12 +1,11 @@
 """Decide where one group runs next, or what it must wait for (behaviours 03 §8 to §12).
 
-A decision is written to etcd as a numbered *assignment*. A running group moves in two steps, so that it is never active
-on two nodes. A *stop* assignment tells the old owner to stop the group. A *run* assignment gives the group to the new
-owner, but only after the old owner has confirmed that very *stop* assignment. No confirmation is needed if the old
-owner is down and sufficiently fenced.
+The coordinator writes each decision to etcd as a numbered record, called an assignment. A running group moves in two
+steps, so that it is never active on two nodes. First, a *stop* assignment tells the old owner to stop the group. Once
+the old owner has confirmed the stop or is fenced, a *run* assignment gives the group to the new owner.
 
-An assignment is valid only for one membership session (incarnation) of its node, so a node that rejoins does not act on
-an old assignment (design §4 rule 14).
+An assignment expires when its node leaves the cluster, so a node that rejoins does not act on an old assignment (design
+§4, rule 14).
 """
 
 from __future__ import annotations
@@ -185,7 +184,7 @@ def _place_new_group(placement_state: PlacementState, group: GroupSpec, decision
 
 
 def _resource_lock(view: ClusterView, group: GroupSpec, status: GroupStatus | None) -> Reason | None:
-    """Return the lock by which a resource blocks moves and stops of its group, or None. Failovers ignore it."""
+    """Return the reason if a resource has locked its group against moves and stops, or None."""
     resource_statuses = status.resources if status is not None else {}
     for resource in view.resources_of.get(group.id, {}).values():
         known = resource_statuses.get(resource.id)

@@ -68,10 +68,10 @@ def first_assignment(
     *,
     phase: AssignmentPhase = "run",
 ) -> Assignment:
-    """Return the first assignment of a group: the record that gives the group to the node `owner`.
+    """Build the first assignment of a group: the record that gives the group to the node `owner`.
 
-    Nodes reject an assignment whose number is lower than one that they have seen, even if the group was deleted and
-    restored since. So the first number is taken from the etcd revision, which exceeds all earlier numbers.
+    Assignment numbers must keep increasing, even if the group is deleted and restored, because nodes reject lower
+    numbers. So the first number is taken from the etcd revision, which exceeds all earlier numbers.
     """
     return Assignment(
         group=group.id,
@@ -119,7 +119,7 @@ def run_assignment(
 def stop_assignment(
     current: Assignment, to: int, cause: str, reasons: tuple[Reason, ...], decision_time: DecisionTime
 ) -> Assignment:
-    """Return the assignment that tells the owner to stop the group, so that it can run on another node."""
+    """Build the assignment record that tells the owner to stop the group, so that the group can move."""
     return replace(
         current,
         number=current.number + 1,

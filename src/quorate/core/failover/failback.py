@@ -19,7 +19,7 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 def is_in_failback_window(start: int, end: int, hour: int) -> bool:
     """Return True if `hour` is inside the failback window.
 
-    The window may cross midnight. If `start` or `end` is unset, or both are equal, every hour is allowed (FB-04).
+    The window may cross midnight. If `start` or `end` is unset, or both are equal, every hour is allowed.
     """
     if start < 0 or end < 0 or start == end:
         return True
@@ -56,8 +56,8 @@ def decide_failback(
 def failback_obstacles(view: ClusterView, group: GroupSpec, current: Assignment) -> tuple[Reason, ...]:
     """Return the reasons that block a group's failback to more preferred owners; empty if there are none.
 
-    Failback to a node is blocked if the group was moved manually, or has failed on that node. The block ends when that
-    node restarts.
+    Failback to a node is blocked after a manual move of the group, or after the group has failed on that node. The
+    block ends when that node restarts.
     """
     if group.auto_failback_type != 1 or group.locked_from_moving:
         return ()

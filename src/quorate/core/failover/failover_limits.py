@@ -1,6 +1,6 @@
 """Enforce a group's failover limit, which keeps the group from flapping between nodes (behaviours 03 §8.4).
 
-Starting a group manually resets its failure and failover counts. The functions here ignore all earlier failures.
+When a user starts a group, its counts are reset: failures and failovers from before that start are ignored.
 """
 
 from __future__ import annotations
@@ -59,10 +59,10 @@ def next_failover_at_s(view: ClusterView, group: GroupSpec, current: Assignment,
 
 
 def failover_backoff_s(view: ClusterView, group: GroupSpec, before: int = MAX_BACKOFF_STEPS) -> float:
-    """Return the backoff in seconds for a group that has exceeded its failover limit by `before` failovers.
+    """Return the seconds that a group must wait for its next failover after reaching its failover limit.
 
-    The default for `before` gives the longest backoff. The result is at least `FIRST_RETRY_DELAY_S`, to prevent
-    flapping. It is infinite if a critical resource is configured never to be retried.
+    `before` is the number of failovers beyond the limit; the default gives the longest wait. The result is at least
+    `FIRST_RETRY_DELAY_S`. It is infinite if a critical resource is configured never to be retried.
     """
     critical = [spec for spec in view.resources_of.get(group.id, {}).values() if spec.critical]
     pauses_s = (

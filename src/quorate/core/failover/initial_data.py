@@ -63,7 +63,7 @@ def is_creating_initial_data(view: ClusterView, spec: ResourceSpec) -> bool:
 
 
 def has_initial_data_failed(view: ClusterView, current: Assignment) -> bool:
-    """Return True if the owner has reported, since the user's last change, that it cannot create the initial data."""
+    """Return True if the owner failed to create the initial data, and no user has changed anything since."""
     spec = replicated_resource(view, current.group)
     if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(current.group)):
         return False

@@ -93,9 +93,9 @@ def _requested_since_forming(placement_state: PlacementState, group: GroupSpec) 
 def cold_start_wait(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Return a result that makes the group wait for its preferred or last owner after a cold start, or None.
+    """Make a group wait for its preferred or last owner after a cold start; None if it need not wait.
 
-    Otherwise the first node to boot would get all groups (ClusterGroupWaitDelay).
+    Without this wait, the first node to boot would get all groups.
     """
     view = placement_state.view
     formed, cluster = view.formed, view.cluster

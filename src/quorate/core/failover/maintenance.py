@@ -31,7 +31,7 @@ def maintenance_reason(view: ClusterView, group: str, owner: int, wall_s: float)
 
 
 def maintenance_end_s(view: ClusterView, group: str, owner: int, wall_s: float) -> float | None:
-    """Return the wall-clock time at which the group's maintenance expires; None if it does not."""
+    """Return the wall-clock time at which the group's maintenance expires; None if no expiry is set."""
     covered = find_maintenance(view, group, owner, wall_s)
     return covered[1].until_s or None if covered is not None else None
 

@@ -136,7 +136,7 @@ def cancel_move(
 def roll_back_failed_move(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Return a group to its previous node if it failed to start after a move that allows rollback; else None."""
+    """Move a group back if it failed to start after a move with rollback enabled; otherwise return None."""
     home = current.returns_to
     why = _failed_start(placement_state.view, current) if home and home != current.owner else None
     if why is None or placement_violation(placement_state, group, home) is not None:
@@ -149,9 +149,9 @@ def roll_back_failed_move(
 
 
 def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
-    """Return why the group's start on its owner has finally failed; None if it has succeeded or still may.
+    """Return why the group has definitely failed to start on its owner; None if it started or still may.
 
-    This includes failures that cause no failover, such as that of a resource whose new configuration has never worked.
+    Failures that cause no failover count too, such as that of a resource whose new configuration has never worked.
     """
     status, intent = view.group_status(current), view.intent(current.group)
     if (why := requested_failover_reason(status, intent)) is not None:
@@ -170,7 +170,7 @@ def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
 def finish_successful_move(current: Assignment) -> DecisionResult:
     """Finish a successful move, so that later failures do not return the group to its previous node.
 
-    Failovers that were caused by failed starts are removed from the failover count: they interrupted no service.
+    Failovers caused by failed starts no longer count toward the failover limit, because they interrupted no service.
     """
     failovers = tuple(at for at in current.failovers if at not in current.failed_starts)
     return assignment_result(replace(current, returns_to=0, failovers=failovers, failed_starts=()), current.owner)

@@ -28,7 +28,7 @@ def hold_or_preempt(
     why: tuple[Reason, ...],
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Keep a group stopped (on hold) because no node can take it, and preempt lower-priority groups to make room."""
+    """Put a group on hold (keep it stopped) for lack of a node, and try to preempt lower-priority groups."""
     made_room, room_on_node = _preempt(placement_state, group, decision_time)
     _, against = choose_node(
         placement_state, group, "failover", owner=current.owner, without=frozenset({current.owner})
@@ -49,7 +49,7 @@ def decide_held_group(
     status: GroupStatus | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Release a group from hold (kept stopped) as soon as a node can take it and no setting forbids its start."""
+    """Start a group that was kept stopped, as soon as a node can take it and no setting forbids the start."""
     view = placement_state.view
     intent = view.intent(group.id)
     if not is_desired_online(intent):
@@ -77,7 +77,7 @@ def decide_held_group(
 def _preempt(
     placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime
 ) -> tuple[tuple[Decision, ...], int]:
-    """Return the decisions that preempt other groups, and the node they free; `((), 0)` if that cannot help."""
+    """Return the decisions that preempt other groups, and the freed node; `((), 0)` if no room can be made."""
     view, room = placement_state.view, plan_preemption(placement_state, group)
     if room is None:
         return (), 0

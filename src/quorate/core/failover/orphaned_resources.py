@@ -32,7 +32,7 @@ def disk_resources(view: ClusterView) -> frozenset[str]:
 
 
 def may_use_disk(view: ClusterView, group: str) -> bool:
-    """Return True if a disk resource could be stopped while the group's OCF agents still use its files.
+    """Return True if the group's OCF agents may use a disk that the node could unmount before they stop.
 
     Only disks that are OCF resources of the same group are safe, because these stop in dependency order.
     """
@@ -43,8 +43,8 @@ def may_use_disk(view: ClusterView, group: str) -> bool:
 def resources_to_probe(view: ClusterView, node: int, started: Sequence[str], wall_s: float) -> dict[str, bool]:
     """Return the OCF resources that should not run on `node`, each mapped to True if the node may stop it.
 
-    The node may stop only the resources in `started`: those that it has started and never stopped. Any other resource
-    was started outside the cluster, perhaps on purpose.
+    The node may stop only the resources that it has started itself, which `started` lists. Any other resource was
+    started outside the cluster, perhaps on purpose.
     """
     agents = (resource for resource, known in view.stored_resources.items() if is_ocf_agent_type(known.record.type))
     found: dict[str, bool] = {}

@@ -51,8 +51,8 @@ def insert_primary_election(
 ) -> DecisionResult:
     """Rewrite `result` so that a replicated group elects a primary before it starts on a new owner.
 
-    An election also precedes a start on the same owner if the group was on hold (kept stopped), or if the owner has
-    lost its data.
+    A start on the same owner also needs an election if the cluster had kept the group stopped, or if the owner has lost
+    its data.
     """
     spec = replicated_resource(view, group.id)
     if spec is None or spec.id not in view.replication:
@@ -74,8 +74,8 @@ def move_off_node_with_lost_data(
 ) -> DecisionResult | None:
     """Stop a group whose owner has lost the data of its replica, so that the cluster elects another primary.
 
-    Such an owner never starts the resource, so no failure would move the group. The group stops even if no other node
-    can take it now, because an operator can accept data loss only during the election.
+    Such an owner never starts the resource, so no failure would trigger a failover. The group stops even if no other
+    node can take it now, because an operator can accept data loss only during the election.
     """
     view = placement_state.view
     spec, why = replicated_resource(view, group.id), primary_data_loss_reason(view, current)
@@ -94,7 +94,7 @@ def move_off_never_primary_node(
 ) -> DecisionResult | None:
     """Move a group off a node that is configured as `never_primary`, as soon as another node can take it.
 
-    The group can be on such a node because it was placed while empty, or because only that node had every change.
+    A group can be on such a node if it had no resources when it was placed, or if only that node had all the data.
     """
     view = placement_state.view
     spec = replicated_resource(view, group.id)
@@ -146,7 +146,7 @@ def _with_newest_replica(
     accepted: Reason | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Assign the group to the most advanced replica's node. `accepted` says who accepted data loss, if any."""
+    """Assign the group to the node with the most advanced replica. `accepted` records consent to data loss."""
     view = placement_state.view
     policy = durability_policy_of(view, found.spec)
     positions = without_never_primary(found.record, found.positions, policy)
@@ -180,11 +180,11 @@ def _with_newest_replica(
 
 
 def _accepted_loss(view: ClusterView, spec: ResourceSpec, current: Assignment) -> Reason | None:
-    """Return the operator decision or setting that accepts data loss; None if the group must wait for replicas.
+    """Return the operator's consent or the setting that permits data loss; None if the group must wait.
 
-    An operator's decision counts only if every previous primary is confirmed stopped. A primary that is only paused
-    could resume and acknowledge more changes, whose loss the operator has not accepted. The setting `acceptable_loss`
-    covers such changes too, so it needs no confirmation.
+    An operator's consent counts only if every previous primary is confirmed stopped. A paused primary could resume and
+    acknowledge more changes, which the consent does not cover. The setting `acceptable_loss` covers such changes too,
+    so it applies without that confirmation.
     """
     if spec.acceptable_loss == "any":
         return Reason(code="loss_acceptable", subject=spec.name)

@@ -60,7 +60,7 @@ def replica_reports(view: ClusterView, current: Assignment) -> ReplicaReports | 
 def report_deadline_s(
     view: ClusterView, current: Assignment, found: ReplicaReports, decision_time: DecisionTime
 ) -> float:
-    """Return until when (wall clock) a primary election waits for live replicas; 0.0 if all have reported."""
+    """Return the Unix time until which a primary election waits for position reports; 0.0 if none is due."""
     up, statuses = view.authority.up(), view.replicas.get(found.spec.id, {})
     silent = (
         node

@@ -1,4 +1,4 @@
-"""Find the nodes that cannot be fenced automatically as their groups require, and so need an operator."""
+"""Find the nodes that an operator would have to fence manually before their groups could fail over."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from quorate.model.resources.proofs import ProofLevel
 
 
 def missing_secrets(device: FenceDevice) -> tuple[str, ...]:
-    """Return the names of a fence device's secret parameters that have no value, as after a restore."""
+    """Return the names of a fence device's secret parameters that have no value, for example after a restore."""
     return tuple(sorted(name for name, secret in device.secrets.items() if secret.missing))
 
 
@@ -26,7 +26,7 @@ def can_fence_automatically(view: ClusterView, node: int, level: ProofLevel) -> 
 
 
 def nodes_needing_manual_fencing(view: ClusterView, group: str) -> tuple[int, ...]:
-    """Return the group's possible owners that only an operator could confirm as stopped after their loss."""
+    """Return the group's possible owners that an operator would have to fence manually if they failed."""
     level = required_proof_level(view, group)
     if level == "lease":
         return ()

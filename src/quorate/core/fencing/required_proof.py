@@ -1,8 +1,8 @@
 """Decide whether a lost owner is fenced well enough for its groups to start elsewhere (design §4).
 
-A *proof* is the evidence that a node has stopped: an expired lease, a watchdog reset, or fencing. Each group requires a
-minimum level of proof. A group does not fail over until its lost owner has reached this level, or has rejoined the
-cluster. Rejoining is enough, because a node must stop all its resources first (rule 13).
+A *proof* is the evidence that a node has stopped. From weakest to strongest, it is an expired lease, a watchdog reset,
+or fencing. A group fails over only once there is a proof of the strength that the group requires. It also fails over if
+the owner has rejoined, because a node must stop all its resources before it rejoins.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def meets_proof_level(proof: StopProof, level: ProofLevel) -> bool:
 
 
 def resource_proof_level(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
-    """Return the evidence (lease expiry, watchdog or fencing) needed before a resource may leave a lost node."""
+    """Return the evidence that a lost node has stopped which the resource needs before it can fail over."""
     if _is_on_replicated_disk(view, spec):
         return "lease"  # each node writes to a separate disk (decision 0267)
     return "watchdog" if spec.required_proof == "lease" and clean_stop_reason(view, spec) else spec.required_proof
@@ -98,7 +98,7 @@ def unfenced_primaries(view: ClusterView, group: str) -> tuple[FencingShortfall,
 def groups_needing_fencing(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the ids of the groups that need the lost `node` to be fenced.
 
-    A group needs that to fail over, or, if its primary was on `node`, before an operator can accept data loss.
+    These groups cannot fail over yet, or had their primary on `node`, so that an operator cannot yet accept data loss.
     """
     previous = {group for group in view.groups if any(one.node == node for one in unfenced_primaries(view, group))}
     return tuple(sorted(previous.union(groups_awaiting_fencing(view, node))))

@@ -1,8 +1,8 @@
-"""Decide which nodes must be fenced, which node calls the fence agents, and with which devices in which order.
+"""Decide which nodes must be fenced, which node calls the fence agents, and in which order the devices are tried.
 
-A node is fenced only after another node has marked it in etcd as suspected to be down (design §4 rule 10, decision
-0061). Both that other node and the coordinator (the leader node) call the fence agents (`node.tasks.fencing`), in case
-one of them fails. Fencing a node twice does no harm.
+A node is fenced only after a peer has marked it in etcd as suspected to be down (design §4 rule 10, decision 0061). For
+redundancy, both this peer and the coordinator (the leader node) call the fence agents. Fencing a node twice does no
+harm.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ FenceLevel = tuple[FenceDevice, ...]
 
 
 class FenceTarget(LocalValue):
-    """A node that must be fenced, with the ids of its membership session and of the suspicion against it."""
+    """A node that must be fenced. The ids tie the fencing to one failure of that node."""
 
     node: int
     incarnation: str
@@ -86,9 +86,9 @@ def fencing_delay_s(view: ClusterView, target: FenceTarget, timings: Timings) ->
 
 
 def fence_action(level: FenceLevel, device: FenceDevice) -> FenceAction:
-    """Return the action for a fence device: its configured action, or *off* if its level has several devices.
+    """Return the action for a fence device: the configured one, or "off" if `level` has several devices.
 
-    A node with two power supplies must lose both. If they were power-cycled one after the other, it would never be off.
+    A node with two power supplies must lose both at once. Power-cycling them in turn would never turn the node off.
     """
     return device.action if len(level) == 1 else "off"
 
@@ -121,7 +121,7 @@ def matches_fence_target(record: MemberRecord, target: FenceTarget) -> bool:
 def fencing_transaction(
     view: ClusterView, target: FenceTarget, by: str, at: str
 ) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
-    """Return the transaction that records that a node was fenced; empty if the node must not be fenced any more."""
+    """Return the transaction that records a successful fencing; empty if the node no longer needs fencing."""
     if not still_needs_fencing(view, target):
         return (), ()
     known = view.authority.members[target.node]

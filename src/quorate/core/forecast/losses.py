@@ -1,7 +1,7 @@
 """Predict what would happen if a node, a site or the quorum resource were lost.
 
-The lost nodes are marked as down in a copy of the cluster state. Each is assumed to be stopped by the strongest
-automatic method that it has: a fence device, a watchdog or lease expiry.
+The lost nodes are marked as down in a copy of the cluster state. Each is assumed to be fenced by the strongest method
+available for it: a fence device, else a watchdog, else lease expiry.
 
 If quorum is lost, no group fails over. Groups on the surviving nodes then keep running only if these nodes can still
 renew their leases.

@@ -16,10 +16,10 @@ from quorate.model.resources.workload import Assignment, Reason
 
 
 def predicted_replica_statuses(view: ClusterView, assignment: Assignment) -> Iterator[tuple[str, Value]]:
-    """Yield the store key and predicted status of each intact replica on a live node, for a primary election.
+    """Yield the etcd key and status that each intact, live replica would report in a primary election.
 
-    Synchronous standbys are assumed to have all changes (decision 0202). After a clean stop of the primary, all
-    standbys are. Replicas that lag far behind are assumed to lack changes, unless all of them lag.
+    The prediction assumes that synchronous standbys have all changes (decision 0202). If the primary stops cleanly, its
+    other standbys have them too. A replica that lags far behind lacks changes, unless all replicas lag.
     """
     spec = replicated_resource(view, assignment.group)
     known = view.replication.get(spec.id) if spec is not None else None

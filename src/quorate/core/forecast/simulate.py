@@ -1,10 +1,10 @@
 """Predict the effects of a change, by running the real placement logic on a copy of the cluster state (design §5).
 
-Each round makes a batch of placement decisions, and every live owner executes them instantly (`simulate_owner`). The
-rounds repeat until nothing changes.
+Each round makes a batch of placement decisions, and every live owner executes them instantly. The rounds repeat until
+nothing changes.
 
 No time passes in a prediction. So a group that waits for a time window, a delay or an operator still waits at the end.
-Steps that would also happen without the change have `anyway` set.
+`ForecastStep.anyway` marks the steps that would also happen without the change.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class ForecastStep(LocalValue):
 
 
 class BlockedGroup(LocalValue):
-    """A group that should be online but is not at the end of the prediction, and what it waits for."""
+    """A group that should be online but is still offline when the prediction ends, with the reasons."""
 
     group: str
     node: int
@@ -228,7 +228,7 @@ class _Simulation:
         return bool(records)
 
     def _stop_empty_nodes(self) -> bool:
-        """Stop the nodes that are shutting down (behaviours 02 §7.4). Return True if there were any."""
+        """Simulate stopping the nodes that are shutting down. Return True if there were any."""
         stopping_nodes = [node for node in sorted(self.view.authority.up()) if self.view.node_intent(node).stopping]
         self._stop_nodes(stopping_nodes, "released")
         return bool(stopping_nodes)

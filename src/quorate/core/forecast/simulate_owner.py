@@ -1,7 +1,7 @@
-"""Predict which resources a group's owner will stop and start, by simulating it with the `group_run` code.
+"""Predict which resources a group's owner will stop and start, by simulating the owner's logic.
 
-The simulation begins with the status that the owner last reported. Every start and stop succeeds instantly. Scheduled
-restarts of failed resources are simulated, but the retries after the last restart are not.
+The simulation begins with the status that the owner last reported. Every start and stop succeeds instantly. Restarts of
+failed resources are simulated only until the restart threshold is reached.
 """
 
 from __future__ import annotations

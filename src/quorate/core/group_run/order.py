@@ -1,7 +1,7 @@
-"""Decide which resources may start or stop now, and which failures affect the group (behaviours 03 §3.2).
+"""Decide which resources may start or stop now, and which failures affect the group.
 
-A resource's dependencies are an AND of OR-clauses. A clause is satisfied if one of its resources is online and may stay
-online. `ResourceOrder` caches its results, so create a new one for each reconciliation pass.
+Dependencies have the form `(a or b) and c`. Each clause needs one resource that is online and may stay online
+(behaviours 03 §3.2). `ResourceOrder` caches its results, so create a new instance for each reconciliation pass.
 """
 
 from __future__ import annotations
@@ -62,8 +62,8 @@ class ResourceOrder:
     def may_start(self, spec: ResourceSpec) -> bool:
         """Return True if the resource may start now.
 
-        Its dependencies must be met, and no resource named in them may still be starting. It also waits for the
-        resources in `starts_after`, and for its dependents that are still stopping.
+        All its dependencies must be met, and none may still be starting. The resources in `starts_after` must have
+        finished starting. Dependent resources that are stopping must have stopped.
         """
         pending = any(self._pending(p) for part in spec.depends_on for p in part)
         if pending or not self.dependencies_are_met(spec) or any(self._will_start(r) for r in spec.starts_after):
@@ -99,9 +99,9 @@ class ResourceOrder:
     # ---------------------------------------------------------------- stop
 
     def may_stop(self, resource: str) -> bool:
-        """Return True if the resource may stop now, because all resources that need it have stopped.
+        """Return True if the resource may stop now, because all resources that depend on it have stopped.
 
-        Resources that are ordered after it (`starts_after`) and should also stop must have stopped, too.
+        It also waits for any stopping resource that lists it in `starts_after`.
         """
         for other in self._needing(resource):
             if not self._is_stopped(other.id):
@@ -146,9 +146,10 @@ class ResourceOrder:
         )
 
     def is_spare(self, resource: str) -> bool:
-        """Return True if the resource cannot run on this node, and an OR dependency lets the group do without it.
+        """Return True if the resource cannot run on this node, but the group has an alternative to it.
 
-        An example is the address for another subnet. A resource that has worked here and then failed is no spare.
+        An example is an IP address for another subnet in an OR dependency. A resource that has failed here never
+        counts.
         """
         return self._cannot_run_here(resource) and self._has_substitute(resource)
 
@@ -168,7 +169,7 @@ class ResourceOrder:
         return run.state == "cannot_here" or is_tried_again
 
     def _has_substitute(self, resource: str) -> bool:
-        """Return True if each dependent of the resource has an alternative to it, or has a substitute itself."""
+        """Return True if OR dependencies let the group work without this resource."""
         if resource not in self._has_substitute_known:
             self._has_substitute_known[resource] = False  # in case of a dependency cycle
             dependents = [(other, part) for other, part in self._dependents.get(resource, ()) if self._wanted[other.id]]

@@ -1,6 +1,6 @@
-"""Find the resources on probation: those that have never been online with their current spec (decision 0091).
+"""Find the resources "on probation", which have never been online with their current configuration.
 
-The statuses of all nodes show with which specs a resource has been online.
+Each node's status lists the configurations (specs) with which a resource has been online (decision 0091).
 """
 
 from __future__ import annotations
@@ -12,9 +12,9 @@ from quorate.model.resources.workload import ResourceSpec
 
 
 def known_good_digests(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
-    """Return, by resource id, the digests of the specs that came online and of the health checks that passed.
+    """Return the known-good digests of each resource in the group, as reported by any node.
 
-    The digests are collected from the group's statuses on all nodes.
+    A digest identifies a resource spec that has come online, or a health check that has passed.
     """
     found: dict[str, frozenset[str]] = {}
     node = instance_node(group)

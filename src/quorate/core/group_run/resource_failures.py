@@ -54,7 +54,7 @@ def terminate_failed_resources(
 
 
 def _suspend_check(spec: ResourceSpec, run: ResourceTracker, now: float, *, on: bool) -> None:
-    """Ignore health check results while `on` is True, and afterwards until the check has had time to rerun."""
+    """Ignore health check results if `on` is True. When it turns False, wait for a fresh result."""
     if on and spec.health_check:
         run.check_counts_at = math.inf
     elif run.check_counts_at == math.inf:
@@ -126,9 +126,9 @@ def _may_try_other_nodes(
 ) -> bool:
     """Return True if a resource that was never online with its current settings may cause a failover.
 
-    The settings may be wrong, so the administrator can correct them until the first delayed retry. A resource that has
-    never worked does not move a group that works without it. It also does not move a group with replicated data,
-    because this node may have the only copy (decision 0271).
+    The settings may be wrong, so the failover normally waits for the first retry. A resource that has never worked at
+    all must not move a running group. Nor may it move a group with replicated data, because this node may have the only
+    copy (decision 0271).
     """
     if run.proven_digests and (run.failed_while_proven or run.counts.retries):
         return True

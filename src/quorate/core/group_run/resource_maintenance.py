@@ -1,7 +1,7 @@
 """Find the resources in maintenance, whose failed health checks are ignored (behaviours 03 §14.2).
 
-A resource's maintenance also ends when its group moves or fails over, or when the owner restarts. The stored record
-then remains, but is ignored. For groups, nodes and the cluster, see `core.failover.maintenance`.
+A resource's maintenance ends early if its group moves or fails over, or if the owner node restarts. For the maintenance
+of groups, nodes and the cluster, see `core.failover.maintenance`.
 """
 
 from __future__ import annotations

@@ -86,7 +86,7 @@ class ResourceTracker(MutableState):
     """When the owner told the host to stop the resource gracefully; None if the host is not doing so."""
 
     def set_state(self, state: ResourceState, detail: str, flags: ResourceFlags = EMPTY_RESOURCE_FLAGS) -> None:
-        """Record a new state of the resource, as reported by its host process or caused by that process's exit."""
+        """Record the resource's new state, after a report from the process that runs it or that process's exit."""
         self.flags = flags
         if self.failing and state in STOPPED_STATES:
             state, detail = ("failed", self.failing) if state == "offline" else (state, detail)
@@ -109,9 +109,9 @@ class ResourceTracker(MutableState):
         self.failing, self.failing_permanently, self.requested_state = why, permanently, "offline"
 
     def update_spec(self, spec: ResourceSpec, proven_anywhere: frozenset[str]) -> None:
-        """Record the resource's current spec, and whether the resource has ever been online with it.
+        """Record the resource's current spec, and whether the resource has ever been online with that spec.
 
-        `proven_anywhere` are the digests of the specs with which it has been online on other nodes.
+        `proven_anywhere` holds the digests of all specs with which the resource has been online on any node.
         """
         if self._digest_of is not spec:
             self._digest_of, self.digest, self.check_id = spec, settings_digest(spec), health_check_digest(spec)
@@ -130,7 +130,7 @@ class ResourceTracker(MutableState):
     ) -> None:
         """Record whether the health check has passed with the group configuration `group_digest`.
 
-        A check can use any resource of its group, so an earlier pass no longer counts after any of them has changed.
+        A change to any resource of the group invalidates earlier passes, because the check may use that resource.
         """
         passes = self.check is not None and self.check.state == "passing"
         if self._group_digest not in {"", group_digest}:
@@ -175,13 +175,13 @@ class ResourceTracker(MutableState):
         return (self.starting_digest or self.digest) not in self.proven_digests
 
     def reset_to_offline(self) -> None:
-        """Reset a failed resource to offline, because it should be offline or may start again."""
+        """Reset a failed resource to the state `offline`, and cancel any scheduled restart."""
         if self.state in FAILED_STATES:
             self.state, self.changed = "offline", True
         self.counts = RestartCounts(restarts=self.counts.restarts)
 
     def record_durations(self, now: float) -> None:
-        """Record how long the resource took to start or to stop, if its host has reported completion."""
+        """Record how long the resource took to start or stop, if that operation has just completed."""
         if self.requested_state or self.state in TRANSITIONAL_STATES:
             return
         if self.starting_since is not None and self.state == "online":

@@ -1,12 +1,12 @@
 """Decide when a failed resource is started again on the same node (behaviours 03 §7.3 and §7.4).
 
-A failed resource is first *restarted*. `RestartCounts.no_restart_reason` says why it gets no further restart:
+A failed resource first gets quick *restarts*. `RestartCounts.no_restart_reason` says why these have ended:
 
-- `exhausted`: the restart threshold is reached, or restarts are disabled (`restart_action` 0)
+- `exhausted`: the restart threshold is reached, or restarts are disabled
 - `paused`: the node is paused; restarts continue when the node is resumed
-- `cannot`: the resource reported that it cannot start on this node (127) or on any node (126)
+- `cannot`: the resource reported that it cannot start on this node, or on any node
 
-After `exhausted` or `cannot`, the resource is *retried* indefinitely, unless restarts or retries are disabled. The
+After `exhausted` or `cannot`, slower *retries* follow indefinitely, unless restarts or retries are disabled. The retry
 delay doubles from 30 s up to `retry_period_on_failure_ms` (decision 0215).
 """
 
@@ -110,12 +110,12 @@ def _decide_late_retry(counts: RestartCounts, spec: ResourceSpec, now: float, *,
 
 
 def retry_backoff_s(spec: ResourceSpec, before: int) -> float:
-    """Return the seconds to wait before retrying a resource that has no restarts left and had `before` retries."""
+    """Return the backoff in seconds before the next retry. `before` is the number of earlier retries."""
     return min(FIRST_RETRY_DELAY_S * 2.0 ** min(before, 32), spec.retry_period_on_failure_ms / 1000)
 
 
 def restart_delay_s(spec: ResourceSpec, before: int) -> float:
-    """Return the delay before a restart in seconds, after `before` restarts within the restart period."""
+    """Return the seconds to wait before the next restart. `before` is the number of recent restarts."""
     delay_ms = float(spec.restart_delay_ms)
     max_ms = max(delay_ms, spec.restart_delay_limit_ms)
     if not delay_ms and before:
@@ -135,7 +135,7 @@ def counts_after_restart(counts: RestartCounts, now: float) -> RestartCounts:
 def shift_restart_times(counts: RestartCounts, waited_s: float, now: float) -> RestartCounts:
     """Return the restart counters with all restart times shifted forward by `waited_s`.
 
-    This excludes the time spent waiting for a start from the restart period. Otherwise a slow resource would never
+    Time spent waiting for a start then does not count toward the restart period. Otherwise a slow resource would never
     reach its restart threshold, and its group would never fail over.
     """
     return replace(counts, restarts=tuple(min(at + waited_s, now) for at in counts.restarts))

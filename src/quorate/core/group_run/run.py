@@ -76,13 +76,13 @@ class GroupController:
     def contact_lost(self, resources: frozenset[str]) -> None:
         """Record that the connection to the process that runs these resources was lost.
 
-        The resources may still be running. They get no commands until that process reports their state again.
+        The resources may still be running. No commands are sent for them until the process reports their state again.
         """
         for resource in resources & self.resources.keys():
             self.resources[resource].known = False
 
     def host_lost(self, resources: frozenset[str]) -> None:
-        """Record that the process that ran these resources has exited. Those that were running count as failed."""
+        """Record that the process that ran `resources` has exited. Running resources count as failed."""
         for resource in resources & self.resources.keys():
             run = self.resources[resource]
             if run.state not in STOPPED_STATES:
@@ -225,7 +225,7 @@ class GroupController:
         return tuple(commands), status, min(due, default=None)
 
     def spec_for_host(self, spec: ResourceSpec) -> ResourceSpec:
-        """Return the spec for the resource host, with fence-on-stop-failure disabled if the spec never worked."""
+        """Return `spec`, with fencing after a failed stop disabled if the resource never ran with this spec."""
         run = self.resources.get(spec.id)
         if spec.stop_failure_action == "fence" and run is not None and run.must_not_fence_node:
             return replace(spec, stop_failure_action="end")

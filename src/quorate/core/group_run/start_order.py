@@ -1,10 +1,10 @@
 """Decide whether a group must wait before it starts (behaviours 03 §11 to §13).
 
-A group always waits until the cluster controls the group's systemd units on all nodes (decision 0162). The other rules
-can be overridden, and apply in this order: start delay, dependencies, priority, limit on concurrent starts. They do not
-apply to the core group, which holds the cluster's own virtual IP (decision 0174).
+A group always waits until its systemd units are under cluster control on all nodes (decision 0162). It then waits for
+its start delay, its dependencies, higher-priority groups, and the limit on concurrent starts. A user can override these
+four waits. The built-in group with the cluster's own virtual IP skips them (decision 0174).
 
-The rules only delay starts: a dependency that fails later stops no group (PR-10). Every node computes the same result.
+Only starts are affected: a running group keeps running if a group that it depends on fails.
 """
 
 from __future__ import annotations
@@ -48,9 +48,9 @@ class StartOrder:
         self._cluster = view.cluster_spec
 
     def wait_of(self, group: GroupSpec, starting_here: int | None = None) -> StartWait | None:
-        """Return what the group waits for before it starts; None if it may start.
+        """Return why the group must wait before it starts; None if it may start.
 
-        `starting_here` is the number of groups that the owner is starting. By default, the stored statuses supply it.
+        `starting_here` is the number of groups now starting on the owner. If None, it is computed from the cache.
         """
         known = self.view.assignments.get(group.id)
         if known is None:
@@ -88,7 +88,7 @@ class StartOrder:
     # ---------------------------------------------------------------- providers
 
     def _provider_wait(self, group: GroupSpec, began_s: float) -> StartWait | None:
-        """Return the wait for a dependency of the group; None if all are ready or the wait timed out (PR-09)."""
+        """Return why the group must wait for other groups; None if they are ready or the wait timed out."""
         until_s = began_s + self._cluster.group_dependency_timeout_s
         if self.wall_s >= until_s:
             return None
@@ -110,7 +110,7 @@ class StartOrder:
         return f"group {self.view.groups[provider].record.name}" if provider in self.view.groups else provider
 
     def _ready_s(self, provider: str, never_s: float) -> float:
-        """Return when a group or group set is ready for its dependents. A deleted one is always ready."""
+        """Return the time at which the group or group set `provider` is ready; `never_s` if that is unknown."""
         if provider in self.view.sets:
             return self._set_ready_s(self.view.sets[provider].record, never_s)
         return 0.0 if provider not in self.view.groups or self.is_online(provider) else never_s
@@ -151,7 +151,7 @@ class StartOrder:
 
     @staticmethod
     def required_count(one: GroupSetSpec, size: int) -> int:
-        """Return how many groups of the set must have started, or be online, for the set to be ready (PR-07)."""
+        """Return how many groups of a group set must be up before the set counts as ready."""
         if one.startup_count is None or one.startup_count > size:
             return size
         return size // 2 + 1 if one.startup_count == 0 and size else one.startup_count

@@ -28,7 +28,11 @@ def unmanaged_servers_status(view: ClusterView, node: int) -> UnmanagedServersSt
 
 
 def unmanaged_obstacle(view: ClusterView, owner: int, members: Iterable[ResourceSpec]) -> Reason | None:
-    """Return why `members` must not start: one runs outside the cluster, or may do so unnoticed. Else None."""
+    """Return why the resources `members` must not start; None if they may.
+
+    A resource must not start if it already runs outside the cluster. A VM also waits until the other nodes have
+    checked.
+    """
     for spec in members:
         is_machine = spec.type == VIRTUAL_MACHINE_TYPE
         if not (is_machine or view.servers) or not should_be_online(spec, view.intent(spec.group)):
@@ -54,8 +58,8 @@ def vm_action(
 ) -> VmAction:
     """Decide whether a VM found running on `node` belongs to the cluster, or must be reported or stopped.
 
-    If the VM was running before the node began to monitor it (`is_guarded` is False), it may be the only instance. It
-    is then stopped only if the node has no lease, or if the cluster runs the same VM on another node.
+    `is_guarded` is False if the VM was already running when monitoring began. Such a VM may be the only instance, so it
+    is stopped only if `node` has no lease or the cluster runs the VM elsewhere.
     """
     if lease == "missing":
         return "stop" if may_stop else "report"
@@ -83,7 +87,7 @@ def unmanaged_server_errors(view: ClusterView, resource: str) -> list[Problem]:
 
 
 def unmanaged_report_problems(report: UnmanagedServersStatus, node: str) -> list[Problem]:
-    """Return errors and warnings for the servers that the node named `node` found running outside the cluster."""
+    """Convert a node's report of servers running outside the cluster into errors and warnings."""
     running = []
     for one in report.running.values():
         problem = error(

@@ -66,7 +66,7 @@ def ingress_resources(view: ClusterView, group: str) -> frozenset[str]:
 
 
 def traffic_withdrawal_of(view: ClusterView, assignment: Assignment) -> TrafficWithdrawal | None:
-    """Return what a clone instance must take offline if unhealthy; None if no other can take its traffic."""
+    """Return what a clone instance takes offline when unhealthy; None if no other instance is healthy."""
     if not (entries := ingress_resources(view, assignment.group)):
         return None
     group, status = view.groups[assignment.group].record, view.group_status(assignment)

@@ -25,8 +25,8 @@ def next_rotation_state(
 ) -> KeyRotation | None:
     """Return the next state of a key rotation, to be written to etcd; None if nothing changes now.
 
-    The first node in turn generates the new keys. If that node fails before a peer has them, it is unknown whether the
-    keys are in use. So the next node generates fresh keys, with a higher number.
+    Nodes take turns, and the first one generates the new keys. If it fails before any peer has received them, the next
+    node generates different keys with a higher rotation number.
     """
     if change.step == "done":
         return None
@@ -63,10 +63,10 @@ def nodes_with_new_keys(
 
 
 def has_missed_rotation(change: KeyRotation, progress: KeyRotationProgress) -> bool:
-    """Return True if a key rotation is recorded as done, but the node with this `progress` still accepts old keys.
+    """Return True if a key rotation is recorded as done, but a node's `progress` shows it accepts old keys.
 
-    Either the node was down during the last steps, or an evicted machine has tampered with the rotation record. Such a
-    machine can write to the store until all nodes reject its keys.
+    Either the node was down during the last steps, or an evicted machine has tampered with the rotation record. An
+    evicted machine can write to etcd until all nodes reject the old keys.
     """
     return change.step == "done" and not progress.has_completed(replace(change, step="refuse"))
 
@@ -78,8 +78,8 @@ def newer_keys_from_peers(
 
     `held` are the node's current keys, `responses` the peers' keys by node number, and `others` the number of peers.
 
-    A peer that responds may be an evicted machine. So a majority of the peers must agree in two cases: if their keys
-    conflict, or if etcd still accepts `held` (`store_works`). Raise `ConflictingKeys` if that majority is missing.
+    A response may come from an evicted machine. So a majority of the peers must agree if the responses conflict, or if
+    `store_works` says that etcd still accepts `held`. Raise `ConflictingKeys` if there is no such majority.
     """
     newer = {node: one for node, one in responses.items() if key_generation(one) > key_generation(held)}
     if all(_trust_each_other(held, one) for one in newer.values()):

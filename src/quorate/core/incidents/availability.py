@@ -112,7 +112,7 @@ def record_quorum_loss(
     last: CoordinatorActivity | None,
     wall_s: float,
 ) -> None:
-    """If the cluster was without quorum for long, backdate the groups' interruptions to the loss of quorum.
+    """After a long loss of quorum, record that the groups' downtime began when quorum was lost.
 
     Groups that kept running without quorum are not affected.
     """

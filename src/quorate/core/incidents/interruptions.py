@@ -1,7 +1,7 @@
 """Determine since when each group has been down, and why (decision 0188).
 
-Only the coordinator (the cluster's leader) stores the results, but every node computes them from etcd. So a new
-coordinator knows the start times that its predecessor had not stored yet.
+Every node computes this from etcd, but only the coordinator (the cluster's leader) stores the results. A new
+coordinator therefore also knows the outages that the previous one had not stored yet.
 """
 
 from __future__ import annotations
@@ -108,7 +108,7 @@ class InterruptionRecorder:
                 self.open[group] = made
 
     def backdate(self, view: ClusterView, group: str, earlier: Interruption) -> None:
-        """Backdate the last interruption of a group to `earlier`, which also replaces its cause."""
+        """Replace the start time and cause of a group's latest outage with those of `earlier`."""
         now = self.open.get(group)
         if now is not None and now.cause not in EXCLUDED_DOWNTIME_CAUSES:
             self.open[group] = earlier
@@ -153,7 +153,7 @@ class InterruptionRecorder:
             self.open[group] = self.gap if self.gap is not None and is_from_before else one
 
     def _cause_and_owner(self, view: ClusterView, group: str, wall_s: float) -> tuple[InterruptionCause | None, int]:
-        """Return why a group is down, and its owner. If it has just failed over, return the owner that failed."""
+        """Return why a group is down, and the owner node. Just after a failover, that is the failed owner."""
         cause, known = interruption_cause(view, group, wall_s), view.assignments.get(group)
         if known is None:
             return cause, 0
@@ -217,7 +217,7 @@ def interruption_cause(view: ClusterView, group: str, wall_s: float) -> Interrup
 
 
 def is_out_of_service(view: ClusterView, group: str) -> bool:
-    """Return True if a group should be online but is down. Being in maintenance makes no difference."""
+    """Return True if a group should be online but is down, even if the group is in maintenance."""
     return interruption_cause(view, group, 0.0) not in {None, "on_request"}
 
 

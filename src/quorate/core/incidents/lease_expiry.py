@@ -90,7 +90,7 @@ class LeaseExpiryTracker:
 
     @property
     def due_at(self) -> float | None:
-        """When `status` must next be called to report a regained lease, in seconds since boot; None if not needed."""
+        """The time (seconds since boot) at which to call `status` to report a regained lease; None if not needed."""
         last = self._last
         return (
             last.resumed_at + LEASE_REGAIN_REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
@@ -169,7 +169,7 @@ def suspension_downtime_s(resumption: LeaseGapReport) -> float:
 
 
 def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: LeaseGapReport) -> bool:
-    """Return True if the group may be frozen, but its node had no lease for `suspend_timeout_s` or longer."""
+    """Return True if the group allows freezing, but its node had no lease for at least `suspend_timeout_s`."""
     known = view.groups.get(group)
     if known is None or suspend_obstacle(view, group):
         return False
@@ -203,8 +203,8 @@ def serving_time_after_loss_s(view: ClusterView, node: int) -> float:
 def seconds_since_stop(view: ClusterView, record: MemberRecord, observer: int, wall_s: float) -> float:
     """Return the seconds since the node in `record` lost its right to run resources; 0.0 if unknown.
 
-    The times in `record` are from the coordinator's clock. So only a coordinator (`observer`) counts up to `wall_s`;
-    other nodes count up to the time at which `record` was written.
+    `observer` is the calling node. The times in `record` are from the coordinator's clock, so only the coordinator
+    measures up to `wall_s`. Other nodes measure up to the time at which `record` was written.
     """
     coordinator = view.authority.coordinator
     is_writer = coordinator is not None and coordinator.record.node == observer

@@ -162,7 +162,7 @@ class OpenIncident:
         return not expected <= self.resumed.keys()
 
     def hand_over_group(self, group: str, now_s: float, why: str) -> None:
-        """Stop tracking a group whose new owner has failed, too. The incident for that failure tracks it instead."""
+        """Stop tracking a group whose new owner has also failed. A newer incident tracks the group instead."""
         if group in self.unsettled_groups:
             self.unsettled_groups.remove(group)
             self.affected_groups[group].finish("next_owner_failed", now_s, why)
@@ -202,7 +202,7 @@ class OpenIncident:
         )
 
     def _nodes(self) -> tuple[int, ...]:
-        """Return the incident's nodes. For a node failure, omit nodes whose lease only expired as a side effect."""
+        """Return the nodes involved. In a node-failure incident, omit the nodes that only lost their lease."""
         further = {
             "node_lost": [],
             "suspension": list(self.resumed),

@@ -1,9 +1,9 @@
 """Track requested moves of groups, and measure the downtime of each group (decision 0183).
 
-One record covers all moves of one request, so draining a node with a hundred groups creates one record. A request is
-identified by the etcd revision at which it was written.
+One record covers all moves of one request, such as a node drain. A request is identified by its etcd revision.
 
-Every node tracks the moves, so their record is not lost if the node that writes it (the coordinator) changes.
+Only the coordinator (the cluster's leader) stores the records. Every node tracks the moves, so that no record is lost
+if the coordinator changes.
 """
 
 from __future__ import annotations

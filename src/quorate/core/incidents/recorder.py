@@ -223,8 +223,8 @@ class IncidentRecorder:
     ) -> OpenIncident | None:
         """Return an open incident of other nodes that overlaps in time with the outage of `node`, or None.
 
-        `has_run` is True if `node` lost its lease but its machine kept running. The start of the outage is then known
-        only to within one lease duration, so the times may differ by that much more.
+        `has_run` is True if `node` lost its lease but its machine kept running. The start of such an outage is
+        imprecise, so the comparison then allows an extra tolerance of one lease duration.
         """
         lease_s = timings_of(view.cluster_spec).lease_s
         for known in self._open.values():
@@ -267,7 +267,7 @@ class IncidentRecorder:
         self._open[made.id] = made
 
     def _add_isolation(self, view: ClusterView, node: int, resumption: LeaseGapReport, now_s: float) -> None:
-        """Record that a lost node was only partitioned. If that holds for all lost nodes, report a network outage."""
+        """Record that a lost node was only partitioned. If all lost nodes were, reclassify the incident."""
         for known in self._open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
                 known.resumed[node] = resumption
@@ -393,7 +393,10 @@ def _failing(view: ClusterView, group: str, status: GroupStatus) -> tuple[str, s
 
 
 def _is_late_retry(view: ClusterView, now: Assignment, status: GroupStatus) -> bool:
-    """Return True if a delayed retry failed, or the group failed again soon after exceeding its failover limit."""
+    """Return True if the group's failure only repeats an earlier one.
+
+    That is the case after a failed retry, or soon after the group has exceeded its failover limit.
+    """
     limit = failover_limit(view, view.groups[now.group].record)
     is_beyond = now.cause == "resource_failed" and len(failovers_since_reset(view, now)) > limit
     failed = (one for one in _critical_statuses(view, now.group, status) if one.state in FAILED_STATES)

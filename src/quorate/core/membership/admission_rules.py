@@ -39,7 +39,7 @@ def admission_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | 
 
 
 def barred_nodes(view: ClusterView, wall_s: float) -> frozenset[int]:
-    """Return all nodes that ask to be admitted but may not be admitted now."""
+    """Return the nodes that have requested to join the cluster, but may not join now."""
     return frozenset(node for node in view.authority.joins if admission_obstacle(view, node, wall_s) is not None)
 
 
@@ -55,9 +55,9 @@ def is_quarantine_overridden(view: ClusterView, node: int, wall_s: float) -> boo
 
 
 def _lacks_vote_of(view: ClusterView, node: int) -> bool:
-    """Return True if the node would get a vote, and the cluster cannot lose another voter without that vote.
+    """Return True if the cluster needs this node's vote to survive the loss of another voter.
 
-    The node must then join early, because no node can join once quorum is lost.
+    Such a node must join despite its quarantine, because no node can join once quorum is lost.
     """
     voters, model, known = view.authority.voters, view.quorum_spec.model, view.nodes.get(node)
     has_room = model != "disk_only" and (model != "light_witness" or len(voters) < LIGHT_WITNESS_VOTERS)

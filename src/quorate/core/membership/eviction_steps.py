@@ -47,7 +47,7 @@ NO_EVICTION_STEP: Final = EvictionWait()
 def vote_removal_obstacle(view: ClusterView, node: int) -> str:
     """Return the reason that blocks removing the node's etcd vote now; empty if nothing does.
 
-    Votes that are being changed may or may not be in effect, so both cases are checked (decision 0014).
+    The removal must be safe whether or not a pending vote change has taken effect (decision 0014).
     """
     up = view.able_to_vote()
     settled, pending = view.authority.voters, view.authority.pending_voters

@@ -1,10 +1,10 @@
 """Limit how many nodes the cluster may declare down per period without an operator (decision 0065).
 
-Each node failure is stored with its time (`quarantine.failure_count_transaction`). Failures that are not stored yet
-also count. A node that was only unreachable and asks to rejoin does not count.
+Every node failure in the period counts, even if it is not stored in etcd yet. The exception is a node that was only
+unreachable and now asks to rejoin.
 
-The times are wall-clock times. A wrong clock affects only how long the cluster waits, never which nodes may run
-resources.
+The period is measured by the wall clock. A wrong clock affects only how long the cluster waits, never which nodes may
+run resources.
 """
 
 from __future__ import annotations

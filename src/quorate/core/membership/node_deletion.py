@@ -39,9 +39,9 @@ def eviction_tombstone(eviction: EvictionRequest, spec: NodeSpec, at: str, at_s:
 def node_cleanup_writes(
     view: ClusterView, node: int, statuses: Sequence[str], guards: list[Guard]
 ) -> tuple[list[Write], bool]:
-    """Return the etcd writes that remove an evicted node's statuses and its entries in owner lists.
+    """Return (writes, is complete) for removing an evicted node from etcd's statuses and owner lists.
 
-    Also return False if more remain than fit into one transaction. The writes' preconditions are added to `guards`.
+    The flag is False if another transaction must follow. The preconditions of the writes are appended to `guards`.
     """
     writes, size = list[Write](), 0
     for write, unchanged in _references(view, node, statuses):

@@ -47,9 +47,9 @@ class SharedOutageTracker:
         self._lease_until = self._renewed_at = 0.0
 
     def handle_report(self, view: ClusterView, report: Report, profile_lease_s: float) -> None:
-        """Update the set of nodes in the same outage as this node, from a report of the lease supervisor (sentinel).
+        """Update the set of nodes that share this node's outage, from a report of the lease supervisor.
 
-        `profile_lease_s` is the normal lease duration. This node's own lease may be longer, and outlast the outage.
+        An isolation of this node counts as an outage after `profile_lease_s`, even if its own lease lasts longer.
         """
         if report.lease_until != self._lease_until:
             self._lease_until, self._renewed_at = report.lease_until, report.now

@@ -26,9 +26,9 @@ class ReleaseRange(LocalValue):
 
 
 def release_range(active: Iterable[SoftwareInfo]) -> ReleaseRange | None:
-    """Return the range of releases that are compatible with all nodes in `active`; None if `active` is empty.
+    """Return the range of releases that are compatible with all nodes in `active`; None if it is empty.
 
-    `highest` is the oldest release that a node runs. `lowest` is the oldest release that every node supports.
+    The range begins at the oldest release that every node supports, and ends at the oldest release that any node runs.
     """
     found = tuple(active)
     if not found:
@@ -37,7 +37,7 @@ def release_range(active: Iterable[SoftwareInfo]) -> ReleaseRange | None:
 
 
 def software_of(view: ClusterView, node: int) -> SoftwareInfo:
-    """Return the software that the node last reported. A node without a report counts as one with version 1.0.0."""
+    """Return the software information that the node last reported; version 1.0.0 if it has reported none."""
     known = view.software.get(node)
     return known.record if known is not None else SoftwareInfo()
 
@@ -53,7 +53,7 @@ def functional_level(view: ClusterView) -> int:
 
 
 def newer_properties(kind: str, names: Iterable[str], release: int) -> list[str]:
-    """Return those properties in `names` that were introduced after `release`. `kind` is their object's type."""
+    """Return the properties in `names` that are newer than `release`, for an object of type `kind`."""
     return [name for name in names if release < PROPERTY_FUNCTIONAL_LEVELS.get((kind, name), 0)]
 
 

@@ -1,10 +1,9 @@
 """Decide when a node announces its IP addresses by gratuitous ARP or NDP (RFC 5227, RFC 4861).
 
-A clone of a node's machine has the same IP addresses, and can divert the node's traffic through the neighbors' ARP
-caches. So a node announces its address on any network without heartbeats for half the failure detection timeout.
+A cloned machine has the same IP addresses as the original, and can take over its entries in the neighbors' ARP caches.
+So a node announces its address on a network if no heartbeat has arrived there for half the failure detection timeout.
 
-A machine that its peers reject as the clone waits much longer. It still announces in the end, because the original may
-have been powered off.
+A machine that its peers have rejected as a clone announces much later, in case the original was powered off.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Find pairs of live nodes between which heartbeats are blocked, for example by a firewall.
 
 Each node reports in etcd whose heartbeats it receives. A node that has just died or started looks blocked in these
-reports. So a pair counts as blocked only after more time than it takes to declare a dead node down.
+reports. So a pair counts as blocked only if the condition outlasts the time needed to declare a dead node down.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def find_blocked_pairs(view: ClusterView) -> frozenset[NodePair]:
 
 
 def find_blocked_joiners(view: ClusterView) -> frozenset[NodePair]:
-    """Return (coordinator, node) for each joining node that exchanges no heartbeats with the cluster's leader."""
+    """Return (coordinator, node) for each joining node without two-way heartbeats with the coordinator."""
     coordinator = view.authority.coordinator
     leader = coordinator.record.node if coordinator is not None else 0
     heard = view.authority.reachable_peers(leader)
@@ -62,7 +62,7 @@ def possibly_down_nodes(view: ClusterView) -> frozenset[int]:
 
 
 def is_blocked_from_joining(view: ClusterView, node: int) -> bool:
-    """Return True if the node asks to join, but has long had no heartbeat contact with the cluster's leader."""
+    """Return True if the node asks to join, but its heartbeats with the coordinator are persistently blocked."""
     coordinator = view.authority.coordinator
     return (
         coordinator is not None and (coordinator.record.node, node) in find_blocked_joiners(view) & view.blocked_pairs
@@ -70,7 +70,7 @@ def is_blocked_from_joining(view: ClusterView, node: int) -> bool:
 
 
 def one_way_peers(view: ClusterView, node: int) -> frozenset[int]:
-    """Return the nodes whose heartbeats arrive at `node`, but that do not get the heartbeats of `node`."""
+    """Return the peers that `node` receives heartbeats from, but that receive none from `node`."""
     return frozenset(peer for peers in view.paths[node].record.blocked.values() for peer in peers)
 
 

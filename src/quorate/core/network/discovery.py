@@ -128,7 +128,7 @@ def heartbeat_settings_of(cluster: ClusterSpec) -> HeartbeatSettings:
 
 
 def locations_of(nodes: Iterable[NodeSpec], quiet: Iterable[str]) -> dict[int, NodeLocation]:
-    """Return the site and the networks of each node, without the networks that carry no heartbeats."""
+    """Return each node's site and networks, omitting the networks named in `quiet`."""
     silent = frozenset(quiet)
     return {spec.node: NodeLocation(spec.site, spec.addresses.keys() - silent) for spec in nodes}
 
@@ -136,7 +136,7 @@ def locations_of(nodes: Iterable[NodeSpec], quiet: Iterable[str]) -> dict[int, N
 def heartbeat_intervals_of(
     cluster: ClusterSpec, node: int, nodes: Iterable[NodeSpec], quiet: Iterable[str]
 ) -> PeerTimings:
-    """Return the heartbeat intervals and suspicion times between `node` and all other nodes."""
+    """Return the heartbeat intervals and failure detection timeouts between `node` and each other node."""
     return peer_timings_of(heartbeat_settings_of(cluster), node, locations_of(nodes, quiet))
 
 

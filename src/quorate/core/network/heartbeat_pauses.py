@@ -1,11 +1,10 @@
 """Pause the heartbeats between two nodes while no lease and no vote depends on them (decision 0268).
 
-A pause begins once heartbeats have passed in both directions, and the peer's have arrived on all networks. The peer
-does not time out during the pause. Afterwards this node sends heartbeats again, and the pair pauses again as soon as
-the peer's replies show that all paths work.
+A node pauses its heartbeats to a peer once it has seen that all networks to that peer work. The peer does not time out
+during the pause. When the pause ends, the node sends heartbeats until it has checked the networks again.
 
-Each node decides alone, so the two nodes need not agree. This module runs in the sentinel (the process that enforces
-the node's lease), and so may use only the standard library.
+Each node decides alone, so the two nodes need not agree. Use only the standard library here, because the lease
+supervisor (sentinel) imports this module.
 """
 
 from __future__ import annotations
@@ -32,13 +31,13 @@ class HeartbeatPauseTracker:
         return node in self._resting
 
     def may_pause(self, order: Order, peer: Peer) -> bool:
-        """Return True if the daemon's `order` lets heartbeats with `peer` pause, and neither node leads the cluster."""
+        """Return True if the daemon allows a heartbeat pause with `peer`, and neither node is the coordinator."""
         return order.coordinator not in (self._node, peer.node) and peer in order.may_rest
 
     def record_heartbeat(self, heartbeat: Heartbeat, network: str, networks: Collection[str], now: float) -> bool:
-        """Record a heartbeat. Return True if it completes the evidence that all paths to its sender work.
+        """Record a heartbeat. Return True if it has now arrived on all `networks`, and its sender hears us.
 
-        A new heartbeat ends the pause with its sender, so that a network that fails to deliver it is detected.
+        A new heartbeat ends any pause with its sender, so that a failed network is detected.
         """
         node = heartbeat.sender.node
         newest, missing = self._awaited.get(node) or (None, set())
@@ -68,14 +67,14 @@ class HeartbeatPauseTracker:
             self.resume(node, now)
 
     def apply_order(self, order: Order, now: float) -> bool:
-        """End the pauses that the daemon's new instructions (`order`) do not allow. Return True if any has ended."""
+        """End the heartbeat pauses that the daemon's new `order` forbids. Return True if any pause ended."""
         needed = [node for node, (peer, _) in self._resting.items() if not self.may_pause(order, peer)]
         for node in needed:
             self.resume(node, now)
         return bool(needed)
 
     def resume_on_fault(self, working: AbstractSet[object]) -> None:
-        """End all pauses if an item of the previous `working` set is gone, since one fault can affect many paths."""
+        """End all heartbeat pauses if any health indicator has disappeared from `working` since the last call."""
         previous, self._working = self._working, working
         if not previous <= working:
             self._resting = {node: (peer, 0.0) for node, (peer, _) in self._resting.items()}

@@ -43,7 +43,7 @@ class PeerMonitor:
         self._due = 0.0
 
     def set_intervals(self, paces: PeerTimings) -> None:
-        """Use the heartbeat intervals and suspicion times of `paces` from now on."""
+        """Apply new heartbeat intervals and failure detection timeouts."""
         self._paces, self._quickest_s = paces, paces.min_interval_s
         self._due = 0.0
 
@@ -78,7 +78,7 @@ class PeerMonitor:
         self._due = 0.0
 
     def ignore_silence(self, peer: Peer, until: float) -> None:
-        """Keep a paused peer in `heard` until `until`. The timeouts of monitored peers are not extended."""
+        """Make `heard` return `peer` until `until`, even without heartbeats. `unreachable_peers` is unaffected."""
         if peer in self._latest_heartbeats:
             self._latest_heartbeats[peer].excused_until = until
 
@@ -95,10 +95,10 @@ class PeerMonitor:
         return tuple(peer for peer in self._watched if now - self._last(peer) >= self._suspicion_s(peer))
 
     def deadline(self, now: float) -> float | None:
-        """Return the earliest time at which a monitored peer's heartbeats can time out; None if none can.
+        """Return the earliest time at which a monitored peer can time out; None if no peer can.
 
-        The result is cached until shortly before that time, because a heartbeat can only postpone it. This is called
-        after every datagram: with 64 nodes, recalculating it each time took a third of a coordinator's CPU time.
+        The result is cached, because this is called after every datagram. That is safe, because a heartbeat can only
+        postpone the deadline.
         """
         if self._due <= now + self._quickest_s:
             due = [self._last(peer) + self._suspicion_s(peer) for peer in self._watched]

@@ -99,7 +99,10 @@ def _has_link(view: ClusterView, interface: NetworkInterface) -> bool:
 
 
 def _reported_peers(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] | None:
-    """Return the peers that `node` receives on the network, or that joined after its report; None if no report."""
+    """Return the peers whose heartbeats `node` reports on the network; None if it has made no report.
+
+    Peers that joined after the report are assumed to be reachable.
+    """
     known = view.paths.get(node)
     member = view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:

@@ -123,7 +123,7 @@ class PeerPaths:
         return ((node, network, self._paths[node, network]) for node in nodes for network in self._networks[node])
 
     def set_intervals(self, paces: PeerTimings, now: float) -> None:
-        """Use the heartbeat intervals and suspicion times of `paces` from now on."""
+        """Apply new heartbeat intervals and failure detection timeouts."""
         if paces != self._paces:
             self._paces = paces
             self.record_stall(now)
@@ -135,7 +135,7 @@ class PeerPaths:
         self._paths = {key: self._paths.get(key) or _Path(since=now) for key in sorted(wanted)}
 
     def heard(self, node: int, network: str, start: int, serial: int, now: float) -> bool:
-        """Record a heartbeat. Return True if the path was lost until now.
+        """Record a heartbeat. Return True if it arrived on a path that was marked as lost.
 
         `start` is the start time of the sending process. When it changes, the serial numbers begin again.
         """
@@ -167,7 +167,7 @@ class PeerPaths:
             path.received_at = now
 
     def is_any_late(self, now: float) -> bool:
-        """Return True if a path's heartbeats are late enough to reroute etcd, but the path is not lost yet."""
+        """Return True if any path is late enough for etcd to be rerouted, but is not yet marked as lost."""
         return any(
             not path.lost and self._silent_s(node, path.at, now) >= self._paces.of(node).path_timeout_s
             for node, _, path in self._active_paths()
@@ -180,7 +180,7 @@ class PeerPaths:
         return all(path.lost or path.carries_large for path in self._paths.values())
 
     def silent_networks(self, now: float) -> frozenset[str]:
-        """Return the networks on which no datagram of any peer has arrived for half of the suspicion time."""
+        """Return the networks on which nothing has arrived for half the failure detection timeout."""
         expected = list(self._active_paths())
         alive = {
             network
@@ -214,7 +214,7 @@ class PeerPaths:
             path.round_trip_s = round_trip_s if old < 0 else old + (round_trip_s - old) / RTT_SMOOTHING_DIVISOR
 
     def detect_lost_paths(self, now: float) -> bool:
-        """Mark paths without heartbeats for the suspicion timeout as lost. Return True if any is newly lost."""
+        """Mark the paths whose heartbeats have timed out as lost. Return True if any path is newly lost."""
         found = False
         for node, _, path in self._active_paths():
             if (

@@ -1,16 +1,13 @@
 """Protect heartbeats against replay, and detect two machines that claim to be one node (design §4).
 
 A *session* is one run of a node's heartbeat process, identified by a random number. Each datagram names the sessions of
-its sender and its receiver. It also carries an *echo*: the send time of the receiver's newest heartbeat, and how long
-the sender has held that heartbeat. So the receiver can compute the round-trip time on its own clock.
+its sender and its receiver. It also *echoes* the timestamp of the last heartbeat that its sender received. From the
+echo, the receiver computes the round-trip time on its own clock.
 
-- A datagram shows that the peer is alive only if the round-trip time is within the failure detection timeout. So a
-  replayed or delayed datagram has no effect.
-- Another session replaces a peer's current session only if its echo is recent, and newer than all echoes of the current
-  session. A replaced session can return in the same way, so a cloned machine cannot lock out the original.
+- A datagram proves the peer alive only if the round-trip time is within the failure detection timeout.
+- A session replaces a peer's current session only if its echo is recent, and newer than any echo of the current one.
 - A session with another boot id is rejected until the current session has timed out, because a real reboot takes time.
-- If two sessions are alive at once, two machines claim to be the same node. The machine that is registered in etcd
-  wins.
+- If two sessions of one node are alive at once, the machine that is registered in etcd wins.
 
 The sender's IP address is ignored, because a node's addresses can change.
 """
@@ -45,7 +42,7 @@ class SessionHeader(NamedTuple):
 
 
 class SenderIdentity(NamedTuple):
-    """Identifies the sender of a heartbeat: its boot id, and the id of its current membership (incarnation)."""
+    """Identifies the sender of a heartbeat by its boot id and by the id of its current cluster membership."""
 
     incarnation: str
     boot_id: str
@@ -146,7 +143,7 @@ class PeerSessions:
         now: float,
         suspicion_s: float,
     ) -> HeartbeatVerdict:
-        """Validate a heartbeat from `node` against replay. `suspicion_s` is the maximum age of a valid one."""
+        """Check that a heartbeat from `node` is no replay, and is at most `suspicion_s` seconds old."""
         peer = self._peers.setdefault(node, _Peer())
         if envelope.session == peer.current:
             session = peer.sessions[peer.current]
@@ -274,7 +271,7 @@ class PeerSessions:
         return max(suspicion_s, DUPLICATE_REPORT_TTL_S) if waits else suspicion_s
 
     def _prefers(self, node: int, other: _Session, current: _Session) -> bool:
-        """Return True if `other` must replace the live session `current`: only `other` is registered in etcd."""
+        """Return True if session `other` must replace `current`, because only its machine is registered in etcd."""
         recorded = self.recorded.get(node)
         return (
             recorded is not None

@@ -43,8 +43,7 @@ def rank_nodes(
 ) -> Placement:
     """Return the nodes that can own the group, best first.
 
-    `owner` is the current owner. The nodes in `without` are excluded. If `room` is False, capacity is ignored, which
-    shows the best node for a preemption.
+    `owner` is the current owner. The nodes in `without` are excluded. If `room` is False, capacity limits are ignored.
     """
     able, against, applied, order = _ordered(state, group, mode, owner, without, runs=None, room=room)
     candidates = tuple(Candidate(able[at], _rank_reason(applied, able, order, rank)) for rank, at in enumerate(order))
@@ -62,7 +61,7 @@ def choose_node(
 ) -> tuple[Candidate | None, tuple[Reason, ...]]:
     """Return the best node for a group (None if there is none), and the reasons that exclude other nodes.
 
-    `runs` says whether the group will run there; by default its desired state decides.
+    `runs` is True if the group will be online on that node. If it is None, the group's desired state is used.
     """
     able, against, applied, order = _ordered(state, group, mode, owner, without, runs=runs, room=True)
     best = Candidate(able[order[0]], _rank_reason(applied, able, order, 0)) if order else None
@@ -79,7 +78,7 @@ def _ordered(
     runs: bool | None,
     room: bool,
 ) -> tuple[list[int], list[Reason], list[RankingRule], list[int]]:
-    """Return the eligible nodes, the exclusion reasons, the ranking rules, and the nodes' indexes, best first."""
+    """Return (eligible nodes, exclusion reasons, ranking rules, indexes of the eligible nodes, best first)."""
     placement_state = state if isinstance(state, PlacementState) else PlacementState(state)
     able, against = eligible_nodes(
         placement_state, group, requirements_of(placement_state, group, runs=runs, room=room), without
@@ -91,7 +90,7 @@ def _ordered(
 
 
 def _rank_reason(applied: list[RankingRule], able: list[int], order: list[int], rank: int) -> Reason:
-    """Return why the candidate at `rank` loses to the best one. For the best, return why it beats the second."""
+    """Return why the candidate at `rank` ranks below the best one; for rank 0, why it ranks first."""
     at = order[rank]
     node = able[at]
     if len(order) == 1:

@@ -86,7 +86,7 @@ def anti_affinity_conflict(placement_state: PlacementState, group: GroupSpec, no
 
 
 def enforced_anti_affinity_conflict(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return a reason if another group on the node or in its domain enforces anti-affinity with `group`, or None."""
+    """Return a reason if another group's enforced anti-affinity keeps `group` off `node`; else None."""
     names = group.anti_affinity_class_names
     for level, kind in ENFORCED_ANTI_AFFINITY.items():
         if placement_state.count_at_location(group, node, level, kind, names):
@@ -110,7 +110,7 @@ def incompatible_groups(placement_state: PlacementState, group: GroupSpec) -> li
 
 
 def affinity_nodes(placement_state: PlacementState, group: GroupSpec) -> frozenset[int]:
-    """Return the nodes that host a group sharing an affinity class with `group`, except nodes being evacuated."""
+    """Return the nodes that host a group with affinity to `group`. Omit nodes that all groups are leaving."""
     names = group.affinity_class_names
     if not names:
         return frozenset()
@@ -126,7 +126,7 @@ def affinity_nodes(placement_state: PlacementState, group: GroupSpec) -> frozens
 
 
 def _is_evacuating(placement_state: PlacementState, node: int) -> bool:
-    """Return True if all groups are leaving `node`. Affinity ignores such a node, or no group could leave first."""
+    """Return True if all groups are leaving `node`, for example because it is being drained."""
     found = placement_state.barred.get(node)
     return found is not None and found.code in EVACUATION_REASON_CODES
 
@@ -142,7 +142,7 @@ def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: 
 
 
 def missing_capacity(placement_state: PlacementState, group: GroupSpec, node: int) -> dict[str, int]:
-    """Return the free amount of each kind of capacity of which `node` has too little for the group."""
+    """Return, for each kind of capacity that `node` lacks for the group, the amount that is still free."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
     own = placement_state.occupancy.allocation(group.id)
     found: dict[str, int] = {}
@@ -200,8 +200,8 @@ def requirements_of(
 ) -> Requirements:
     """Return the group's hard placement constraints.
 
-    `runs` says whether the group will run on the node; if None, its desired state decides. A group that does not run
-    needs an owner, but capacity and affinity rules do not apply. If `room` is False, capacity is ignored.
+    `runs` is True if the group will be online; if None, its desired state is used. Capacity and affinity rules do not
+    apply to an offline group. If `room` is False, capacity limits are ignored.
     """
     runs = is_desired_online(placement_state.view.intent(group.id)) if runs is None else runs
     members = placement_state.view.resources_of.get(group.id, {})

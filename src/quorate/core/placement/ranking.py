@@ -1,7 +1,7 @@
-"""Rank the nodes that may own a group: the first rule by which two nodes differ decides which is better.
+"""Rank the nodes that may own a group, by applying a list of rules in order.
 
-Each rule gives each node a score; lower is better. `ranking_rules` lists the rules in order. The node number is the
-final tiebreaker, so the result is deterministic.
+Each rule gives each node a score; lower is better. A later rule only breaks the ties of the earlier ones. The node
+number is the final tiebreaker, so the result is deterministic.
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ def preferred_site(placement_state: PlacementState, group: GroupSpec, owner: int
 
 
 def utilization_after(placement_state: PlacementState, group: GroupSpec, node: int) -> int:
-    """Return how full `node` would be with the group on it, in per mille of its most heavily used capacity."""
+    """Return the utilization of the scarcest capacity of `node`, in per mille, if the group ran there."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
     own = placement_state.occupancy.allocation(group.id)
     counted = own is not None and own.node == node

@@ -1,6 +1,6 @@
-"""Hold the cluster state that is needed to place groups: the available nodes, their sites, and their loads.
+"""Hold the cluster state that is needed to place groups: the available nodes, their sites and loads.
 
-The loads are updated after each placement decision, so that later decisions in the same batch take it into account.
+Each placement decision updates the loads, so that later decisions in the same batch see its effect.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class PlacementState:
     """Cluster state for placement: available nodes and loads, updated as a batch of decisions is made."""
 
     def __init__(self, view: ClusterView, wall_s: float = 0.0) -> None:
-        """Create the placement state. `wall_s` tells which node maintenance has expired; with 0.0, none has."""
+        """Create the placement state at the time `wall_s`. With 0.0, no node maintenance counts as expired."""
         self.view = view
         self.wall_s = wall_s
         self.occupancy = NodeLoadTracker(view.occupancy)
@@ -67,7 +67,7 @@ class PlacementState:
 
     @cached_property
     def fault_domains(self) -> dict[FaultDomainKind, dict[int, tuple[str, ...]]]:
-        """The site, rack and chassis of every node, omitting levels that do not subdivide the nodes further."""
+        """Each node's site, rack and chassis. A level is omitted if it does not separate any further nodes."""
         found: dict[FaultDomainKind, dict[int, tuple[str, ...]]] = {}
         paths = {
             node: (self.sites.get(node, ""), *(name.casefold() for name in known.record.fault_domain))
@@ -84,7 +84,7 @@ class PlacementState:
     def count_by_location(
         self, group: GroupSpec, kind: str, names: tuple[str, ...], places: Mapping[int, object]
     ) -> Counter[object]:
-        """Count, for each location in `places`, the other groups that have one of the placement classes `names`."""
+        """Count the other groups in the affinity, anti-affinity or spread classes `names`, by location."""
         own, found = self.occupancy.allocation(group.id), Counter[object]()
         for name in names:
             entry = (kind, name.casefold())
@@ -96,7 +96,7 @@ class PlacementState:
     def count_at_location(
         self, group: GroupSpec, node: int, level: SeparationLevel, kind: str, names: tuple[str, ...]
     ) -> int:
-        """Count the other groups of the placement classes `names` in the node, fault domain or site of `node`."""
+        """Count the other groups in the classes `names` that share a location of this `level` with `node`."""
         own = self.occupancy.allocation(group.id)
         count = 0
         for other, load in self._loads_at_location(node, level):

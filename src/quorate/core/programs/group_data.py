@@ -64,8 +64,8 @@ def apply_attribute_write(
 ) -> GroupData | Problem:
     """Return a group's shared data with a node attribute set, or a `Problem` if a size limit is exceeded.
 
-    A value of None deletes the attribute. A non-empty `incarnation` (the id of the node's current membership) makes the
-    attribute transient: a later write deletes it once that id is no longer in `incarnations`.
+    A value of None deletes the attribute. To make the attribute transient, pass the id of the node's current cluster
+    membership as `incarnation`. Transient attributes whose id is not in `incarnations` are deleted.
     """
     if request in data.writes:
         return data

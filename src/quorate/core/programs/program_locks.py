@@ -18,7 +18,7 @@ class ResourceLockTable:
         self._held: dict[str, dict[str, set[str]]] = {}
 
     def restore(self, host: str, locks: Mapping[str, Iterable[str]]) -> None:
-        """Replace the recorded locks of a resource host process with those that it reports when it connects."""
+        """Replace the recorded locks of the process `host` with the `locks` that it reported on connecting."""
         self._held[host] = {resource: set(names) for resource, names in locks.items()}
 
     def acquire(self, host: str, resource: str, name: str, group: Iterable[str]) -> str:

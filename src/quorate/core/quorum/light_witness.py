@@ -1,18 +1,16 @@
-"""Decide which of two nodes may continue alone when they lose contact, using a light witness (design §3).
+"""Decide which of two nodes may continue alone when they lose contact, using a light witness.
 
-A light witness is a tie-breaker without an etcd member: one record in a file or an object store. The record says
-*both*, or names one node. While it says *both*, both nodes have all changes, and the first node to write its name into
-the record wins. A named node may have changes that its peer lacks. So only the named node may continue alone or write
-the record.
+A light witness is a tie-breaker without an etcd member: one record in a file or an object store (design §3). While both
+nodes have all changes, the record says *both*. The first node to replace *both* with its own name wins. From then on,
+only the winner may continue alone or write the record, because its peer may lack changes.
 
-The winner regains etcd quorum by starting an empty *temporary member* in place of its peer's member, and then removes
-that member. Every majority of two voters includes the winner, so this cannot cause a split brain.
+The winner waits until the witness has confirmed the write. Otherwise a delayed earlier write of *both* could still
+succeed, and let the peer continue without the winner's changes.
 
-The winner starts the temporary member only after the witness has confirmed the write. Otherwise a delayed earlier write
-of *both* could still succeed, and let the peer continue without the winner's changes.
+To regain etcd quorum, the winner starts an empty temporary member in place of its peer's member, and then removes it.
+Every majority of two voters includes the winner, so this cannot cause a split brain.
 
-The record returns to *both* only when the peer has all changes again. The peer must have reported that it votes, and
-etcd must have committed a change that needed both votes.
+The record returns to *both* only after the peer votes again, and etcd has committed a change that needed both votes.
 """
 
 from __future__ import annotations
@@ -67,7 +65,7 @@ class ContinueAlone(LocalValue):
 
 
 class WitnessWait(LocalValue):
-    """Tie-breaker action: wait. `why` says why this node may neither claim the witness nor continue alone."""
+    """Tie-breaker action: wait, because this node may neither claim the witness nor continue alone yet."""
 
     why: str
 
@@ -97,8 +95,8 @@ def light_witness_step(
 ) -> LightWitnessStep | None:
     """Return this node's next action in the two-node tie-breaker protocol; None if there is nothing to do.
 
-    `won` is the record with which this node has claimed the witness. It is None until the witness has confirmed that
-    write, and again after this node has sent another write.
+    `won` is the witness record that this node last wrote to claim the witness. It is None while any write of this node
+    is unconfirmed.
     """
     if not inputs.reached:
         return WitnessWait("the light witness does not respond") if not inputs.leads else None

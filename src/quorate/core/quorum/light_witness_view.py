@@ -19,7 +19,7 @@ def should_give_up_vote(view: ClusterView, node: int) -> bool:
 
 
 def desired_record_holder(view: ClusterView, node: int, other: int) -> int:
-    """Return which node the witness record should name. `other` is the second voter; 0 if there is none."""
+    """Return the node that the witness record should name. `other` is the second voter, or 0 without one."""
     if view.quorum_spec.model != "light_witness":
         return WITNESS_ALLOWS_NO_NODE
     if not other:
@@ -31,7 +31,7 @@ def desired_record_holder(view: ClusterView, node: int, other: int) -> int:
 
 
 def has_tie_break_priority(view: ClusterView, node: int, other: int) -> bool:
-    """Return True if `node` may claim the witness without extra delay: it owns groups, or `other` owns none."""
+    """Return True if `node` may claim the witness first, because it owns groups or `other` owns none."""
     owners = {known.record.owner for known in view.assignments.values()}
     return node in owners or other not in owners
 
@@ -109,7 +109,7 @@ def light_witness_problem(view: ClusterView) -> str:
 
 
 def is_evicted_and_down(view: ClusterView, node: int) -> bool:
-    """Return True if the node must be evicted and is down, so that `core.quorum.votes` removes its vote."""
+    """Return True if the node's eviction was requested and the node is down."""
     return view.node_intent(node).eviction is not None and node not in view.authority.up()
 
 

@@ -51,7 +51,8 @@ def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec)
 def can_resync_member(other: Heard, seen: RaftLogPosition | None) -> bool:
     """Return True if the only other etcd voter can resync this node's wiped member.
 
-    The voter's Raft log must not be older than `seen`. It must also not be leader, or it would crash the wiped member.
+    `seen` is that voter's last known Raft log position, and its log must not be older now. The voter must not be the
+    Raft leader either, because a leader would crash the wiped member.
     """
     is_complete = other.log is not None and not (seen is not None and other.log.is_older_than(seen))
     return is_complete and not (other.silent or other.refuses or other.log_led)

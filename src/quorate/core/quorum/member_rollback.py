@@ -41,8 +41,8 @@ class DelayMemberStart(LocalValue):
 class LogAheadOfCluster(LocalValue):
     """Decision: the local etcd member must not start, because it has changes that the cluster has lost.
 
-    The current majority relies on a member whose disk was rolled back. If the local member started, it would corrupt
-    its data or crash repeatedly. An operator must check the nodes first.
+    The cluster lost them because another voter's disk was rolled back. If the local member started, it would corrupt
+    its own data or crash repeatedly. An operator must check the nodes first.
     """
 
     of: tuple[int, ...]
@@ -70,10 +70,9 @@ def detect_rollback(own: RaftLogPosition | None, heard: Iterable[Heard]) -> LogR
 def detect_local_rollback(
     own: RaftLogPosition, remembered_log: RaftLogPosition | None, node: int
 ) -> LogRollback | None:
-    """Return a rollback decision if the local Raft log is shorter than this node remembers; otherwise None.
+    """Return `LogRollback` if the local Raft log is older than `remembered_log`; otherwise None.
 
-    This detects a rollback of the etcd data directory alone. Undetected, it could make the cluster continue from the
-    older data.
+    This detects that only the etcd data directory was restored, and not the rest of the node's state.
     """
     return LogRollback((node,)) if remembered_log is not None and own.is_older_than(remembered_log) else None
 
@@ -81,10 +80,10 @@ def detect_local_rollback(
 def rollback_requiring_stop(
     own: RaftLogPosition | None, heard: Collection[Heard], voters: int, *, led: bool
 ) -> LogRollback | None:
-    """Return a rollback decision if the running etcd member must stop because its log was rolled back, or None.
+    """Return `LogRollback` if the running etcd member must stop because its log was rolled back, or None.
 
-    `voters` is the number of voters. The member keeps running if it has a leader (`led`) and quorum depends on it.
-    Stopping it then would take etcd down without recovering the lost changes.
+    `voters` is the number of voters, and `led` is True if the member sees a Raft leader. A member that sees a leader
+    keeps running if quorum depends on its vote, because stopping it would not recover the lost changes.
     """
     older = detect_rollback(own, heard)
     if older is None or not led:
@@ -98,10 +97,9 @@ def has_majority_without_member(heard: Iterable[Heard], voters: int) -> bool:
 
 
 def seems_quorate_while_stopped(heard: Iterable[Heard], voters: int) -> bool:
-    """Return True if etcd seems to have quorum although this node's member is stopped.
+    """Return True if a peer reports an etcd leader although this node's member is stopped.
 
-    The evidence is a peer that reports a leader. Such a report can be stale just after this node's member has exited.
-    With only two voters, the result is always False.
+    Such a report can be stale just after the member has exited. With only two voters, the result is always False.
     """
     return voters > 2 and any(one.log_led and not one.silent for one in heard)
 

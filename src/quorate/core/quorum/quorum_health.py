@@ -1,4 +1,4 @@
-"""Report the voters, how many more failures quorum survives, and faults of the witness or quorum storage."""
+"""Report the health of quorum: the voters, the failures tolerated, and witness or storage faults."""
 
 from __future__ import annotations
 
@@ -80,9 +80,9 @@ def quorum_storage_problem(view: ClusterView) -> str:
 
 
 def forced_out_voters(view: ClusterView) -> frozenset[int] | None:
-    """Return the voters that a forced quorum excluded and that can still return; None if it was not forced.
+    """Return the voters that a forced quorum excluded and that may rejoin; None if quorum was not forced.
 
-    Evicted nodes, and a witness or quorum storage that is no longer configured, cannot return.
+    Evicted nodes cannot rejoin. Neither can a witness or quorum storage that is no longer configured.
     """
     if view.forced is None:
         return None
@@ -144,7 +144,7 @@ def can_renew_without_store(view: ClusterView, up: Collection[int]) -> bool:
 
 
 def keeps_quorum_without(view: ClusterView, lost: Iterable[int]) -> bool:
-    """Return True if losing `lost` leaves a majority, or one voter that can win at the witness (QU-15)."""
+    """Return True if, without `lost`, a majority remains or the last voter can win the witness tie-break."""
     left = surviving_voters(view, lost)
     return has_majority(view.authority.voters, left) or (
         len(left) == 1 and len(view.authority.voters) == 2 and may_continue_alone(view, next(iter(left)))

@@ -15,7 +15,7 @@ from quorate.model.quorum.member_log import RaftLogPosition
 
 
 class ForceQuorumPlan(LocalValue):
-    """On which node an administrator should force quorum, and with which arguments."""
+    """Advice for an administrator: on which node to force quorum, and with which arguments."""
 
     node: int
     absent: frozenset[int]
@@ -25,9 +25,10 @@ class ForceQuorumPlan(LocalValue):
 
 
 def nodes_with_etcd_leader(epoch: int, heard: Collection[Heard]) -> frozenset[int]:
-    """Return the peers whose etcd members have a leader, unless a forced quorum separates them from `epoch`.
+    """Return the peers whose etcd members have a leader, ignoring peers split off by a forced quorum.
 
-    `epoch` is the leadership term that this node knows. If it is 0 (unknown), the peers' highest epoch is used.
+    `epoch` is the leadership term known to this node, and identifies its side of such a split. If it is 0, the highest
+    epoch among the peers is used.
     """
     timeline = timeline_of(epoch or max((one.epoch for one in heard if not one.silent), default=0))
     return frozenset(

@@ -1,13 +1,12 @@
-"""Decide whether this node controls the shared quorum storage, and so runs the etcd member on it (design §3).
+"""Decide whether this node controls the shared quorum storage and runs its etcd member (design §3).
 
-A node takes control by writing a *claim* to the storage, and must keep renewing it. The claim is valid for one lease
-duration from when the write was sent. If it expires, the node stops the member. Another node may take over once the
-storage's lock is free. On storage without locks, that node must first see the claim unchanged for the lease duration
-plus the self-fencing time.
+A node takes control by writing a *claim* to the storage, and must keep renewing the claim. A claim is valid for one
+lease duration after the write was sent. If the claim expires, the node stops the member. Another node may take over
+once the storage's lock is free. Without locks, it must see the claim unchanged for the lease duration plus the
+self-fencing time.
 
-A node may claim the storage before it has its own cluster lease, because it may need the vote to form the cluster. It
-releases the storage if that lease expires, or is not granted within `CLAIM_WITHOUT_LEASE_TIMEOUT_S`.
-`QuorumStorageController` only decides; the caller executes each action and reports the result.
+A node may claim the storage before it has a cluster lease, because it may need the storage's vote to form the cluster.
+It releases the storage if its cluster lease expires, or is not granted within `CLAIM_WITHOUT_LEASE_TIMEOUT_S`.
 """
 
 from __future__ import annotations
@@ -66,7 +65,7 @@ ControlAction = ReadClaim | ClaimStorage | RenewClaim | StartMember | StopMember
 
 
 class ClaimStatus(LocalValue):
-    """The lease record (claim) as read from the quorum storage. `claim` changes with every renewal."""
+    """The claim record as read from the quorum storage. The field `claim` changes with every renewal."""
 
     claim: Hashable | None
     free: bool
@@ -226,12 +225,11 @@ def desired_claim_mode(
 ) -> ControlMode:
     """Return whether this node should claim, keep or release the quorum storage.
 
-    - `here`: a quorum storage is configured
-    - `may_run`: this node is a voter, or the quorum storage has the only vote
-    - `alone_for_s`: seconds without a heartbeat from an active node
+    - `here`: True if a quorum storage is configured
+    - `may_run`: True if this node is a voter, or the quorum storage has the only vote
+    - `alone_for_s`: seconds without a heartbeat from a node that has a lease
 
-    A node with a lease claims the storage whenever it is free. A starting node does so only if it finds no active node
-    (CF-01).
+    A node with a lease claims the storage whenever it is free. A starting node does so only if no peer has a lease.
     """
     if not here or leaving:
         return "release"

@@ -1,7 +1,7 @@
-"""Decide whether a stopping node gives up its vote, so that the other nodes keep quorum (decision 0136).
+"""Decide whether a stopping node gives up its vote, so that the others keep quorum (decision 0136).
 
-With two voters, for example, a clean stop of one would otherwise cost the other its quorum and its groups.
-`core.quorum.votes` removes the vote, and the node gets it back after its next start.
+For example, if one of two voters stopped and kept its vote, the remaining node would lose quorum. `core.quorum.votes`
+removes the vote, and the node gets it back after its next start.
 """
 
 from __future__ import annotations

@@ -165,7 +165,7 @@ class ClearForcedQuorum(LocalValue):
 
 
 class VoteWait(LocalValue):
-    """Step: wait, because `why` blocks a needed change of etcd's voters."""
+    """Step: wait, because a needed change of etcd's voters is blocked. `why` gives the reason."""
 
     why: str
 
@@ -215,8 +215,8 @@ def _light_witness_voters(vote_state: VoteState) -> list[int]:
 def may_become_voter(node: int, vote_state: VoteState) -> bool:
     """Return True if the etcd member of `node` may be added or promoted to voter now.
 
-    The node must be up, or it could lose and regain its vote in a loop. With a file or object-store witness, there must
-    never be three voters, because none of them could be removed again. So another vote must be removed first.
+    The node must be up, or its vote would flap. A cluster with a file or object-store witness must never have three
+    voters, because it could not remove any of them again.
     """
     taken = len(_voters(vote_state) - {node}) >= LIGHT_WITNESS_VOTERS and vote_state.model == "light_witness"
     return vote_state.nodes[node].up and may_vote(node, vote_state) and not taken

@@ -1,8 +1,8 @@
-"""Decide whether a witness host starts its etcd member, creates a new one, or reports lost data (design §3).
+"""Decide whether a witness host starts its etcd member, creates a new one, or reports lost data.
 
-The host gets etcd's member list from the nodes, so the list may be stale. It therefore keeps using its existing data,
-unless the list shows a new, never started member at the host's address. That proves that the old member was removed,
-because two members cannot share an address.
+The host gets etcd's member list from the nodes, so the list may be stale (design §3). The host therefore keeps its data
+until the list shows a new, unstarted member at its address. Two members cannot share an address, so the old member must
+then have been removed.
 
 A member that has lost its data is never restarted empty, because it could vote twice in the same election.
 """
@@ -29,7 +29,7 @@ class RunMember(LocalValue):
 
 
 class CreateMember(LocalValue):
-    """Decision: create and run a new etcd member, and archive the data of the `previous` one (0 if none)."""
+    """Decision: create and run a new etcd member. `previous` is the id of the member to archive, or 0."""
 
     id: int
     previous: int

@@ -1,7 +1,7 @@
-"""Make the data on one node authoritative at an operator's request, such as after a restore (decision 0250).
+"""Make the data on one node authoritative at an operator's request, such as after a restore.
 
-This is called an *adoption*. Each adoption gives the data a new id. Replicas with the old id cannot become primary,
-even if they have newer changes.
+The data gets a new data set id. Replicas with the old id cannot become primary, even if they have newer changes. The
+code calls this an *adoption* (decision 0250).
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ class MakeDataAuthoritative(LocalValue, kw_only=True):
 
 
 def data_identity(data: str, adoption: int) -> str:
-    """Return the data set id `data`, with the suffix `#adoption` if an operator has ever replaced the data."""
+    """Return the data set id `data#N`, where N is the number `adoption`; just `data` if N is 0."""
     return f"{data}#{adoption}" if adoption else data
 
 
 def authoritative_data_number(data: str) -> int:
-    """Return the `#N` suffix of a data set id, which grows each time an operator replaces the data; else 0."""
+    """Return how often an operator has replaced the data: the N of the data set id `name#N`, or 0."""
     _, mark, number = data.rpartition("#")
     return int(number) if mark and number.isdecimal() else 0
 
@@ -41,9 +41,9 @@ def authoritative_data_number(data: str) -> int:
 def with_authoritative_data(
     record: ReplicationRecord, wanted: AuthoritativeDataChoice, nodes: Iterable[int], statuses: Iterable[ReplicaStatus]
 ) -> ReplicationRecord:
-    """Return the replication record that begins to make the data on `wanted.node` authoritative.
+    """Return a replication record that marks the data on `wanted.node` as the new authoritative copy.
 
-    The caller must ensure that no primary runs or can resume. No replica can be promoted until that node has finished.
+    The caller must ensure that no primary runs or can resume. Promotions are blocked until that node confirms.
     """
     number = 1 + max(map(authoritative_data_number, (record.data, *(status.data for status in statuses))))
     previous = record.data.removesuffix(data_identity("", authoritative_data_number(record.data)))

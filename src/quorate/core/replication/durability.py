@@ -24,8 +24,8 @@ class ActiveSyncSetting(LocalValue, kw_only=True):
 class PendingSyncSetting(LocalValue, kw_only=True):
     """A synchronous replication setting that was sent to the primary but is not confirmed yet.
 
-    Until then, either this setting or the previous one may be active. `setting` is None after a reconnect, when it is
-    unknown what was sent.
+    Until the primary confirms, either this setting or the previous one may be active. `setting` is None if the sent
+    value is unknown, as after a reconnect.
     """
 
     setting: CommitQuorum | None = None
@@ -56,7 +56,7 @@ class DurabilityPolicy(LocalValue, kw_only=True):
     """Nodes that must not be promoted. They are asynchronous, or one could be the only holder of a change."""
 
     def eligible(self, nodes: Iterable[int]) -> frozenset[int]:
-        """Return those of these nodes that can be synchronous standbys."""
+        """Return the subset of `nodes` that can be synchronous standbys."""
         return frozenset(nodes) - self.asynchronous - self.never_primary
 
     def setting(self, nodes: Iterable[int]) -> CommitQuorum:
@@ -68,11 +68,11 @@ class DurabilityPolicy(LocalValue, kw_only=True):
 def record_before_promotion(
     record: ReplicationRecord, policy: DurabilityPolicy, available: Collection[int]
 ) -> ReplicationRecord:
-    """Return the replication record that etcd must hold before the chosen primary starts; often unchanged.
+    """Return the replication record that etcd must hold before the new primary starts.
 
-    `available` are the replicas that are expected to connect. If they are too few, the primary starts anyway, because
-    they may need a full resync from it. Clients can then read changes that only the primary has. So the record also
-    lists the primary as a sole holder of data.
+    `available` are the standbys that are expected to connect. The primary starts even with too few of them, because the
+    others may need a full resync from it. In that case, the record notes that clients may read changes that exist only
+    on the primary.
     """
     primary, setting = record.durability[-1].primary, record.durability[-1].setting
     members = [node for node in setting.members if node in available]
@@ -93,14 +93,14 @@ def next_durability_step(
     policy: DurabilityPolicy,
     needing_resync: Collection[int],
 ) -> WriteReplicationRecord | ApplySyncSetting | None:
-    """Return the primary's next step in updating its synchronous standbys; None if there is nothing to do yet.
+    """Return the primary's next step in updating its synchronous standbys; None if there is nothing to do.
 
     `followers` has the position of each connected standby that is in sync. `pending` is a setting that the primary has
-    not confirmed yet; no earlier setting is deleted from `record` until it has.
+    not confirmed yet. Earlier settings stay in `record` until that confirmation.
 
     If fewer standbys are connected than the policy requires, commits block. Disconnected standbys then stay
-    synchronous, so that they can still take over. The exception are those in `needing_resync`, because a synchronous
-    standby must not be resynced.
+    synchronous, so that they can still take over. Standbys in `needing_resync` are always removed, because a
+    synchronous standby must not be resynced.
     """
     is_short = len(policy.eligible(followers)) < policy.required
     awaited = {node for node in record.durability[-1].setting.members if node not in needing_resync} if is_short else ()

@@ -14,7 +14,7 @@ from quorate.model.resources.replication import DurabilityRecord, ReplicaStatus,
 
 
 class MissingPositionReports(LocalValue, kw_only=True):
-    """The reports that a primary election waits for: one from the old `primary`, or `needed` from `nodes`."""
+    """The position reports that an election lacks: one from the old `primary`, or any `needed` of the `nodes`."""
 
     primary: int
     nodes: tuple[int, ...]
@@ -44,8 +44,8 @@ def missing_reports(
 ) -> tuple[MissingPositionReports, ...]:
     """Return which replicas must still report their positions before a primary can be chosen safely.
 
-    Each recorded set of synchronous standbys must be covered. Either its primary has reported, or enough of the
-    standbys have reported that one of them must have every acknowledged change.
+    For each recorded set of synchronous standbys, a report from the old primary is enough. Without that report, so many
+    standbys must report that at least one of them has every acknowledged change.
     """
     missing = []
     for one in record.durability:
@@ -75,14 +75,14 @@ def without_never_primary(
 ) -> dict[int, ReplicationPosition]:
     """Filter out the positions of replicas on nodes that the policy marks as `never_primary`.
 
-    This loses no acknowledged change, because no commit waits for such a replica. A replica that is still recorded as
-    synchronous is kept, because commits may have waited for it.
+    No acknowledged change is lost, because these replicas are asynchronous. As an exception, a replica is kept while
+    `record` still lists it as synchronous.
     """
     return {node: at for node, at in positions.items() if node not in policy.never_primary or record.relies_on(node)}
 
 
 def most_advanced_node(positions: Mapping[int, ReplicationPosition], preferred: Sequence[int]) -> int:
-    """Return the node with the most advanced replica. `preferred` breaks ties."""
+    """Return the node with the most advanced replica. In a tie, the node that is first in `preferred` wins."""
     top = max(positions.values())
     equal = [node for node, position in positions.items() if position == top]
     return min(equal, key=lambda node: (preferred.index(node) if node in preferred else len(preferred), node))

@@ -53,7 +53,7 @@ class ReplicaState(LocalValue):
 
 
 class RejectOldPrimary(LocalValue, kw_only=True):
-    """Replica step: durably reject primaries with a fencing token below `number`, then report the position."""
+    """Replica step: durably reject primaries with a fencing token below `number`; report the final position."""
 
     number: int
 

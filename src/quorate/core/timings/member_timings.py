@@ -47,9 +47,9 @@ def must_restart_member(view: ClusterView, node: int) -> bool:
 
 
 def is_profile_applied(view: ClusterView) -> bool:
-    """Return True if a change of the timing profile is complete for all etcd members and leases.
+    """Return True if all etcd members and leases use the new timing profile.
 
-    No member then has a longer election timeout than the new profile, and no node has a shorter lease.
+    That means that no election timeout is longer, and no lease shorter, than the new profile specifies.
     """
     return _have_lease(view) and all(
         0 < found <= desired_election_timeout_ms(view) for found in _elections_ms(view).values()

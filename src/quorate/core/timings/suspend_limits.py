@@ -1,4 +1,7 @@
-"""Decide which groups may be frozen instead of killed on lease expiry, and how long (design §4 rule 15)."""
+"""Decide which groups may be frozen instead of killed when a lease expires, and for how long.
+
+See design §4, rule 15.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +53,7 @@ class SuspendLimitTracker:
         self._incarnation: str | None = None
 
     def update(self, touched: Iterable[str], incarnation: str) -> tuple[SuspendLimits, ...]:
-        """Recompute how long the `touched` groups may stay frozen; on a change, return a message with all limits."""
+        """Recompute how long the `touched` groups may stay frozen. Return all groups' limits if any changed."""
         has_changed, self._incarnation = incarnation != self._incarnation, incarnation
         for group in {*self._view.groups, *self._limits} if has_changed else touched:
             limit = self._limit_of(group, incarnation)

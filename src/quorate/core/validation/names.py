@@ -1,6 +1,6 @@
 """Check that the machines have unique host names, and can resolve each other's names.
 
-The nodes of a cluster use addresses, not names. But programs in groups, and users, use names.
+Quorate itself uses only IP addresses, but users and their applications rely on host names.
 """
 
 from __future__ import annotations

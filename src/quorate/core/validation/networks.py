@@ -103,7 +103,7 @@ def _works(path: NetworkMeasurement) -> bool:
 
 
 def _blocked_ports(measured: Measurements) -> list[Problem]:
-    """Return problems for blocked ports; none if all machines are cluster nodes, which report these themselves."""
+    """Return a problem for each blocked port. Skip this check if all machines are already cluster nodes."""
     if measured.has_only_nodes:
         return []
     connected = {(path.sender, path.receiver) for path in measured.paths if _works(path)}

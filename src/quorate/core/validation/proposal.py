@@ -35,8 +35,8 @@ def propose_cluster(
 ) -> ClusterProposal:
     """Propose the nodes and networks of a new cluster. Raise `Refused` if the machines cannot form one.
 
-    All machines must have responded. `networks` and `client_networks` are the subnets that the user has chosen, by
-    name. Without `networks`, the nodes use all remaining subnets in which all machines reach each other.
+    All machines must have responded. `networks` and `client_networks` map names to the subnets that the user has
+    chosen. If `networks` is empty, the proposal uses every other subnet that connects all machines.
     """
     machines = measured.machines
     problems = [

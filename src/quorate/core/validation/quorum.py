@@ -42,7 +42,7 @@ def _check_new_votes(measured: Measurements) -> ValidationCheck:
 
 
 def _sites(measured: Measurements) -> list[set[str]]:
-    """Group the machines into sites by minimum round-trip time; a busy machine would inflate the mean."""
+    """Group the machines into sites by their minimum round-trip times, which load does not distort."""
     sites: list[set[str]] = []
     for path in (one for one in measured.paths if one.shortest_us >= 0):
         near = path.shortest_us < MAX_SAME_SITE_RTT_US

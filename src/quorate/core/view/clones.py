@@ -50,7 +50,7 @@ def healthy_instance_nodes(view: ClusterView, group: str) -> list[int]:
 def clone_dependency_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason if a clone instance that `group` depends on is not healthy on `node`; otherwise None.
 
-    If there are several, an instance that is failed, stopped or absent is reported before one that is starting.
+    If several instances are unhealthy, a failed, stopped or absent one takes precedence over one that is starting.
     """
     found = (_obstacle(view, name, node) for name in group.needs_instance_of)
     return min(filter(None, found), key=lambda why: why.code == "copy_starts", default=None)
@@ -67,10 +67,10 @@ def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
 
 
 def nodes_with_required_instances(view: ClusterView, group: GroupSpec) -> frozenset[int]:
-    """Return the nodes on which the clone instances that `group` depends on are healthy or expected soon.
+    """Return the nodes that have healthy instances of all clones that `group` depends on.
 
-    Instances that are still starting count only on the group's current owner. They count on every node if no node has
-    healthy instances yet, as after a cold start.
+    An instance that is still starting counts as healthy on the group's current owner. If no node has healthy instances
+    yet, as after a cold start, starting instances count on every node.
     """
     found = {node: clone_dependency_obstacle(view, group, node) for node in view.authority.up()}
     working = {node for node, why in found.items() if why is None}

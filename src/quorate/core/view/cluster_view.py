@@ -237,7 +237,7 @@ class ClusterView:
 
     @property
     def paths(self) -> Mapping[int, Versioned[HeartbeatPathsStatus]]:
-        """Each node's stored report of the peers from which it receives heartbeats, by network."""
+        """Each node's stored report of the peers whose heartbeats it receives on each network."""
         return self.authority.paths
 
     @property
@@ -584,7 +584,7 @@ class ClusterView:
         return known is not None and (known.record.state, known.record.incarnation) == ("up", assignment.incarnation)
 
     def group_status(self, assignment: Assignment) -> GroupStatus | None:
-        """Return the group's status as reported for this `assignment`; None if the owner has not yet (rule 14)."""
+        """Return the status that the owner has reported for this `assignment`; None if it has not reported yet."""
         known = self.facts.get((assignment.owner, assignment.group))
         if known is None:
             return None
@@ -613,7 +613,7 @@ class ClusterView:
         return companions | self.readers_of(groups) | stored
 
     def assigned_ids(self, group: str) -> list[str]:
-        """Return the group's id if it has an owner, followed by the ids of its clone instances in node order."""
+        """Return the group's id and the ids of its clone instances. Omit the group's id if it has no owner."""
         instances = [instance for _, instance in sorted(self.instances.get(group, {}).items())]
         return [group, *instances] if group in self.assignments else instances
 
@@ -644,7 +644,7 @@ class ClusterView:
         return self.full_name(spec) if is_ambiguous else spec.name
 
     def find(self, table: dict[str, Versioned[N]], name: str) -> N | None:
-        """Return the object in `table` with this name, compared case-insensitively (I-13)."""
+        """Return the object in `table` with this name, compared case-insensitively."""
         folded = name.casefold()
         return next((known.record for known in table.values() if known.record.name.casefold() == folded), None)
 

@@ -179,7 +179,7 @@ def allocation_of(
 
 
 def allocation_on(spec: GroupSpec, node: int, leaving: int = 0) -> Allocation:
-    """Build the allocation of a group on `node`, optionally while it still stops on the node `leaving`."""
+    """Build a group's allocation on `node`. `leaving` is the node where it is still stopping, or 0."""
     if not (spec.anti_affinity_class_names or spec.affinity_class_names or spec.spread_class_names):
         return Allocation(node, spec.demand, (), leaving)
     kinds = (

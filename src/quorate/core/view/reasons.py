@@ -33,7 +33,7 @@ _PAST: Final = {
 
 
 def reason_sentence(reason: Reason, name_of: NodeNameLookup, *, past: bool = False) -> str:
-    """Format a reason as text, without a capital letter and a final period."""
+    """Format a reason as text, with neither an initial capital nor a final period."""
     message = REASONS.get(reason.code)
     if message is None:
         about = f" {name_of(reason.node)}" if reason.node else ""

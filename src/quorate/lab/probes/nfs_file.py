@@ -1,7 +1,7 @@
 """Accesses a file on an NFS share through libnfs, without a mount.
 
-Tests avoid the kernel's NFS client: all lab machines run on one kernel, so that client would share the server's page
-cache.
+The kernel's NFS client is unsuitable for tests: all lab machines run on one kernel, so the client and the server would
+share a page cache.
 """
 
 from __future__ import annotations

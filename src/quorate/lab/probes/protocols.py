@@ -1,7 +1,6 @@
-"""The prober's requests, and the parsers for their responses.
+"""The HTTP and PostgreSQL requests that a test client sends, and the parsers for their responses.
 
-A web server must respond to `GET /` with status 200. A PostgreSQL server must execute a query. The first word of the
-page, or the first value of the query's result, is the node's name.
+Each response names the node that served it: in the first word of the web page, or the first value of the query result.
 """
 
 from __future__ import annotations
@@ -34,10 +33,9 @@ def http_probe(host: str) -> ProbeProtocol:
 
 
 def postgresql_probe(text: str) -> ProbeProtocol:
-    """Return a probe that runs a PostgreSQL query, as the user `postgres` without a password.
+    """Return a probe that runs the SQL query `text` as the PostgreSQL user `postgres`, with no password.
 
-    The query is pipelined behind the startup message (PostgreSQL, "Frontend/Backend Protocol", "Start-up" and "Simple
-    Query").
+    The probe sends the startup message and the query together, without waiting for a reply in between.
     """
     names = b"user\0postgres\0database\0postgres\0\0"
     start = struct.pack("!ii", 8 + len(names), 3 << 16) + names

@@ -1,4 +1,4 @@
-"""An in-memory fake of the API that a resource's programs call, for the conformance test of a type."""
+"""An in-memory fake of the cluster API for resource programs, used to test a resource type."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Runs a resource type on a throwaway lab machine, and returns the results."""
+"""Runs the conformance test of a resource type on a throwaway lab machine."""
 
 from __future__ import annotations
 

@@ -59,7 +59,7 @@ class BackupRequest(Value, frozen=True, kw_only=True):
 
 
 class BackupEntry(Value, frozen=True, kw_only=True):
-    """One key of the cluster database in a backup, relative to the cluster's prefix, with its value."""
+    """One key-value pair in a backup of the cluster database. The key omits the cluster's key prefix."""
 
     key: str
     value: bytes

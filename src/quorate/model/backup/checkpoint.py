@@ -1,6 +1,6 @@
-"""Data types for checkpoints: a resource's files that are copied to etcd and restored on its next owner.
+"""Data types for checkpoints: files of a resource that the cluster saves in etcd for failover.
 
-`node.tasks.checkpoints` saves and restores them (behaviours 02 §9.2).
+`node.tasks.checkpoints` saves the files, and restores them on the next owner (behaviours 02 §9.2).
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ class Checkpoint(Value, frozen=True, kw_only=True):
 
 
 class CheckpointState(Value, frozen=True, kw_only=True):
-    """The metadata of the copy in etcd of a checkpoint (files that follow a resource to its next owner).
+    """The metadata of a checkpoint: a copy in etcd of a resource's files, restored after a failover.
 
-    Saving is double-buffered: new content is written to the inactive `slot`, and updating this record commits it.
+    There are two buffers, and `slot` names the current one. A save writes the other buffer, then switches `slot`.
     """
 
     slot: Literal["a", "b"] = "a"

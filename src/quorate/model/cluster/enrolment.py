@@ -59,10 +59,10 @@ class EnrolmentResponse(Value, frozen=True, kw_only=True):
 
 
 class TokenRecord(Value, frozen=True, kw_only=True):
-    """The record of a join token, stored under the hash of its secret.
+    """The record of a join token, stored under the hash of the token's secret.
 
-    `used_by` is the hash of the joining machine's public key. It lets that machine retry after a lost response, and get
-    the same node number.
+    `used_by` is the hash of the joining machine's public key. If the response is lost, that machine can reuse the token
+    and gets the same node number.
     """
 
     created_at: str

@@ -1,4 +1,4 @@
-"""A node's reports of periods in which it had no lease or stalled (design §4 rule 15).
+"""A node's reports of its lease expiries and stalls (design §4, rule 15).
 
 The reports are only shown to users; no failover decision depends on them. Durations are measured on the reporting
 node's clock.

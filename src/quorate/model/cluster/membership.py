@@ -41,9 +41,9 @@ class ClusterFormationRecord(Value, frozen=True, kw_only=True):
 
 
 class PowerOffAttestation(Value, frozen=True, kw_only=True):
-    """An operator's or fence device's confirmation that an unreachable node is powered off (design §4 rule 10).
+    """A confirmation, by an operator or a fence device, that an unreachable node is powered off.
 
-    The confirmation is part of the `SuspicionRecord`, so a node that is still alive deletes both together.
+    If the node is in fact alive, it deletes its `SuspicionRecord`, which holds this confirmation (design §4, rule 10).
     """
 
     kind: AttestationKind
@@ -69,7 +69,7 @@ class SuspicionRecord(Value, frozen=True, kw_only=True):
 
 
 class MemberRecord(Value, frozen=True, kw_only=True):
-    """A node's membership record: whether it is up or down and, if down, the evidence that it has stopped."""
+    """A node's membership record: up or down. For a down node, it includes the proof that it stopped."""
 
     node: int
     state: MemberState

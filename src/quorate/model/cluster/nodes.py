@@ -72,7 +72,7 @@ class EvictionRequest(Value, frozen=True, kw_only=True):
 
 
 class EvictedNode(Value, frozen=True, kw_only=True):
-    """The record of an evicted node. When the machine starts again, it learns from this record that it was evicted."""
+    """The record of an evicted node. It tells a machine that comes back later about its eviction."""
 
     node: int
     name: str

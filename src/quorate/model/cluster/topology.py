@@ -1,8 +1,7 @@
 """Records of networks and network interfaces (behaviours 01 §5, behaviours 05 §6 and §7).
 
-A network is a subnet that nodes share, or an IPv4 and an IPv6 subnet on the same NICs. A network interface is one
-node's connection to one network. Interfaces are not stored; `core.network.network_state` derives their state from the
-nodes' reports.
+A network is a subnet that nodes share; a dual-stack network has two subnets. A network interface is one node's
+connection to one network. `core.network.network_state` derives the state of interfaces from the nodes' reports.
 """
 
 from __future__ import annotations
@@ -48,7 +47,7 @@ class NetworkSpec(Value, frozen=True, kw_only=True):
 
     @property
     def effective_metric(self) -> int:
-        """The network's metric (lower is preferred). With `auto_metric`, cluster-only networks get a lower one."""
+        """The network's metric; the lowest wins. With `auto_metric`, cluster-only networks are preferred."""
         if not self.auto_metric:
             return self.metric
         return DEFAULT_NETWORK_METRIC - 10 if self.role == "cluster" else DEFAULT_NETWORK_METRIC
@@ -78,7 +77,7 @@ class NodeAdaptersStatus(Value, frozen=True, kw_only=True):
 
 
 class HeartbeatPathsStatus(Value, frozen=True, kw_only=True):
-    """A node's connectivity report: the nodes whose heartbeats it receives, by network id."""
+    """A node's connectivity report: for each network ID, the peers whose heartbeats the node receives."""
 
     node: int
     incarnation: str

@@ -1,7 +1,6 @@
-"""The common properties of groups and group sets (behaviours 05 §3 and §8).
+"""The built-in properties of groups and group sets (behaviours 05 §3 and §8).
 
-Types and defaults come from `GroupSpec` and `GroupSetSpec`. The preferred owners are defined separately, because users
-give node names and the record stores numbers.
+`GroupSpec` and `GroupSetSpec` define the types and defaults of these properties.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Look up and validate the built-in ("common") properties, and convert them to and from record fields.
+"""Look up and validate the built-in properties of cluster objects, such as nodes and groups.
 
-In a record, a list becomes a tuple, `name=amount` entries become a dict, and an infinite default becomes None.
+This module also converts property values to and from the fields of stored records.
 """
 
 from __future__ import annotations
@@ -34,9 +34,10 @@ def find_common_property(definitions: tuple[PropertyDefinition, ...], name: str)
 def parse_common_properties(
     kind: PropertySchema, given: Mapping[str, PropertyValue], where: str
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
-    """Validate user-supplied property values. Return the values by canonical name, and all problems found.
+    """Validate user-supplied property values. Return the values by canonical name, and all problems.
 
-    A value of None selects the default. An enum value may also be given as its number in Windows failover clusters.
+    None selects a property's default. An enum value may be a name, or the number that Windows Server Failover
+    Clustering uses.
     """
     if too_many := check_property_count(given, len(kind.settable), kind.name, where):
         return {}, [too_many]

@@ -42,7 +42,7 @@ class ChangeEditsRecord(Value, frozen=True, kw_only=True):
 
 
 class HistoryPrunePoint(Value, frozen=True, kw_only=True):
-    """The pruning point of the history: all changes up to this store revision were deleted."""
+    """The etcd revision up to which the history of configuration changes has been deleted."""
 
     revision: int
 

@@ -1,4 +1,4 @@
-"""Records of the outcome for each group that an administrator's request, such as a drain, has moved.
+"""Records of planned moves: what happened to each group in a drain or a similar requested move.
 
 `core.incidents.planned_moves` creates these records.
 """

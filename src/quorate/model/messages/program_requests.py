@@ -1,4 +1,4 @@
-"""Error messages for API requests that a resource's programs send to the cluster over their Unix socket."""
+"""Error messages of the Unix socket API through which a resource's programs call the cluster."""
 
 from __future__ import annotations
 

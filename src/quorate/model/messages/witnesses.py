@@ -1,4 +1,4 @@
-"""Messages about one machine's access to witnesses and quorum storage, and about forced quorum."""
+"""Messages about forced quorum, and about a machine's access to a witness or quorum disk."""
 
 from __future__ import annotations
 

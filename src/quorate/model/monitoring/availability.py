@@ -57,7 +57,7 @@ class GroupAvailability(Value, frozen=True, kw_only=True):
 
 
 class CoordinatorActivity(Value, frozen=True, kw_only=True):
-    """When the cluster's leader node was last active. The next leader uses this to compute the downtime."""
+    """When the coordinator (the cluster's leader) was last active. Used to compute cluster downtime."""
 
     at_s: float
     stopping: bool = False

@@ -1,7 +1,7 @@
-"""Records of incidents: failures that affected groups, with their cause, timeline and phase durations.
+"""Records of incidents: failures that affected groups, each with a cause and a timeline.
 
-`core.incidents` decides when an incident starts and ends. Times in milliseconds are relative to the incident's start,
-on the clock of the node that wrote the record.
+`core.incidents` decides when an incident starts and ends. Times in milliseconds count from the incident's start, on the
+clock of the node that wrote the record.
 """
 
 from __future__ import annotations

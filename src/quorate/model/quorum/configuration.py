@@ -30,7 +30,7 @@ QUORUM_MEMBER_NAME: Final = "quorum"
 class QuorumSpec(Value, frozen=True, kw_only=True):
     """The quorum configuration, which determines which partition of the cluster may continue.
 
-    An administrator sets `model`, `kind` and `path`. Fields such as `votes` track the progress of applying them.
+    An administrator sets `model`, `kind` and `path`. The cluster updates fields such as `votes` as it applies a change.
     """
 
     model: QuorumModel = "node_majority"

@@ -1,7 +1,7 @@
 """The etcd versions that nodes report, and which upgrades are safe (decision 0246).
 
-A *series* is a major.minor version, such as 3.5. etcd uses the data format of the oldest series among its members. Once
-all members run the next series, etcd converts the data irreversibly.
+etcd uses the data format of the oldest major.minor version among its members. Once all members have been upgraded to
+the next minor version, etcd converts the data irreversibly.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ etcd 3.5 before 3.5.26 can store a voter as a learner, and 3.6 then exits at eve
 
 
 class EtcdVersions(Value, frozen=True, kw_only=True):
-    """The versions of a cluster's etcd members, and of their data format. Unreported fields are empty."""
+    """The version of each etcd member, and the version of the data format. Unknown values are empty."""
 
     data: str = ""
     """The etcd major.minor version of the data format."""

@@ -1,4 +1,4 @@
-"""The record of a light witness: a tiebreaker for two nodes on a file share or in an object store.
+"""The record of a light witness: a file share or object store that breaks ties between two nodes.
 
 `core.quorum.light_witness` decides which node may write this record (design §3, decision 0035).
 """
@@ -35,6 +35,6 @@ class LightWitnessRecord(Value, frozen=True, kw_only=True):
 def next_witness_record(
     previous: LightWitnessRecord | None, seen: int, *, cluster: str, holder: int, claim: str
 ) -> LightWitnessRecord:
-    """Build the next tiebreaker record. Its generation exceeds both `previous.generation` and `seen`."""
+    """Build the next witness record. Its generation exceeds that of `previous`, and the number `seen`."""
     generation = max(previous.generation if previous is not None else 0, seen) + 1
     return LightWitnessRecord(cluster=cluster, generation=generation, holder=holder, claim=claim)

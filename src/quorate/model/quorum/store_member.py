@@ -1,4 +1,4 @@
-"""A node's status report about its local etcd member (decision 0077), as checked by `node.etcd.member_health`."""
+"""Data types for a node's health report about its local etcd member and disks (decision 0077)."""
 
 from __future__ import annotations
 

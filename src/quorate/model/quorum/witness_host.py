@@ -68,7 +68,7 @@ class EnrolledWitness(Value, frozen=True, kw_only=True):
 
 
 class WitnessKeysRequest(Value, frozen=True, kw_only=True):
-    """A witness host's request for a new certificate from the cluster's current CA, signed with the host's key."""
+    """A witness host's request for a new certificate from the cluster's current CA."""
 
     certificate_request: str
     key_progress: KeyRotationProgress
@@ -103,7 +103,8 @@ class WitnessHostState(Value, frozen=True, kw_only=True):
 class WitnessLogPosition(Value, frozen=True, kw_only=True):
     """The Raft log position of a witness host's etcd member, used to detect a disk that was rolled back.
 
-    The witness host sends its position to the nodes. Each node replies with the newest position that it has recorded.
+    The witness host sends its position to the nodes. Each node replies with the highest position recorded for that
+    member.
     """
 
     member: str

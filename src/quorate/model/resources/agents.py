@@ -31,10 +31,10 @@ def is_ocf_agent_type(type_name: str) -> bool:
 
 
 def unsupported_agent_reason(name: str, actions: Collection[str] = ()) -> str:
-    """Return why Quorate does not support an OCF agent, such as "only works with ...", or "" if it does.
+    """Return the reason why Quorate does not support an OCF agent, or "" if the agent is supported.
 
-    `name` excludes the provider. An agent whose `actions` include promote and notify is assumed to need instances on
-    several nodes, which is unsupported.
+    `name` excludes the provider. Agents with both a promote and a notify action are usually unsupported, because they
+    need instances on several nodes.
     """
     has_replicas = "promote" in actions and "notify" in actions and name not in _WORK_ALONE
     return _REFUSED.get(name, _REPLICATES if has_replicas else "")

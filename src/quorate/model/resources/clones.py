@@ -1,7 +1,7 @@
-"""Derive an ordinary group for each instance of a cloned group (decision 0259).
+"""Derive the instances of a cloned group: one ordinary group for each node (decision 0259).
 
-etcd stores only the cloned group. Each instance belongs to one node and never moves. The IDs of an instance and of its
-resources end with the node number (`ID@2`); users see the node name instead (`proxy@node2`).
+etcd stores only the cloned group. An instance never moves to another node. Its ID ends with the node number (`ID@2`),
+and its name ends with the node name (`proxy@node2`).
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 
 def instance_id(stored: str, node: int) -> str:
-    """Return the ID of a cloned group's or resource's instance on a node, such as `ID@2`."""
+    """Return the ID of a clone instance, such as `ID@2`. `stored` is the cloned group's or resource's ID."""
     return f"{stored}{INSTANCE_SEPARATOR}{node}"
 
 
@@ -38,7 +38,7 @@ def instance_group_spec(spec: GroupSpec, node: int, node_name: str) -> GroupSpec
 
 
 def can_be_cloned(spec: ResourceSpec) -> bool:
-    """Return True if the resource may be cloned. One with checkpoints (files saved in etcd) may not."""
+    """Return True if the resource may be cloned. Resources that save files in etcd (checkpoints) may not."""
     return spec.can_be_cloned and not spec.checkpoints
 
 

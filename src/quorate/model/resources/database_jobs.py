@@ -1,4 +1,4 @@
-"""Long-running jobs on a PostgreSQL database on one node: backups, restores and related queries."""
+"""Data types for long-running PostgreSQL jobs, such as backups and restores."""
 
 from __future__ import annotations
 
@@ -109,5 +109,5 @@ class DatabaseJobStatus(Value, frozen=True, kw_only=True):
 
 
 def substitute_group_name(text: str, group: str) -> str:
-    """Insert the group's name for the placeholder GROUP in the shell commands that a message quotes."""
+    """Replace the placeholder GROUP with the group's name in the example commands in a message."""
     return text.replace(" GROUP`", f" {shlex.quote(group)}`")

@@ -133,7 +133,7 @@ def referenced_resources(expression: DependencyExpression) -> tuple[str, ...]:
 
 
 def optional_dependencies(dependencies: Mapping[str, DependencyExpression]) -> set[str]:
-    """Return the resources that are needed only as an "or" alternative, or only by such alternatives."""
+    """Return the optional resources: "or" alternatives, and resources that only optional ones need."""
     needed_by: dict[str, set[str]] = {}
     for resource, expression in dependencies.items():
         for part in expression:

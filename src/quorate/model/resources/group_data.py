@@ -1,7 +1,7 @@
-"""The key-value data that a group's programs store in etcd, and the node attributes that OCF agents set.
+"""The key-value data that a group's programs store in etcd, and the node attributes of OCF agents.
 
-One record holds all keys and attributes of a group, so a single read suffices to enforce the size limits. Each resource
-has a separate record of the same form, for the values that its resource type stores.
+One etcd record holds all of a group's data, so a single read suffices to enforce the size limits. Each resource also
+has such a record, for use by its resource type.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ MAX_IDEMPOTENCY_KEYS: Final = 16
 
 
 class StoredValue(Value, frozen=True, kw_only=True):
-    """One value in a group's key-value data. `version` comes from a counter of all writes to that group's data."""
+    """One value in a group's key-value data. `version` is the sequence number of the write that set it."""
 
     value: bytes
     version: int

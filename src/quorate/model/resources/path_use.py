@@ -6,9 +6,9 @@ import enum
 
 
 class PathUse(enum.Enum):
-    """How a path in a resource property is accessed. This selects its safety check in `files.path_uses`.
+    """How a path in a resource property is accessed, which determines the safety check for that path.
 
-    The checks are needed because an unprivileged user who owns a directory in the path can plant a symlink there.
+    The checks (`files.path_uses`) prevent symlink attacks by unprivileged users who own a directory in the path.
     """
 
     USER_ONLY = "user_only"

@@ -1,7 +1,7 @@
-"""Digests that identify the known-good configurations of a resource (decision 0091).
+"""Digests that identify the known-good configurations of a resource (decisions 0091 and 0214).
 
-A resource is on *probation* until it has been online once with its current configuration. During probation, its failure
-does not move other resources. A health check has its own probation (decision 0214).
+A configuration is known-good once the resource has been online with it. Until then the resource is on *probation*: if
+it fails, the cluster does not move the other resources of its group. Health checks are tracked separately.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ class _DigestInput(Value, frozen=True, kw_only=True):
 
 
 def settings_digest(spec: ResourceSpec) -> str:
-    """Return a digest of the settings that determine whether a resource can work: its type, properties and secrets.
+    """Return a digest of a resource's type, properties and secrets.
 
-    With per-node overrides, the result is `A:B`, where digest A excludes the overrides and digest B includes them.
+    If the resource has per-node property overrides, return two digests as `A:B`. Only B covers the overrides.
     """
     secrets = tuple(sorted((name, secret.set_by) for name, secret in spec.secrets.items()))
     general = without_overrides(spec.stored_properties)

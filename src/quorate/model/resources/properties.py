@@ -95,11 +95,10 @@ class ApplyTime(enum.Enum):
 
 
 class PropertyDefinition(Value, frozen=True, kw_only=True):
-    """The definition of one type-specific resource property, like a parameter in an OCF agent's metadata.
+    """The definition of one type-specific resource property, like a parameter in OCF metadata.
 
-    `words` is its description for users. `unit` is empty if there is no unit. `minimum` and `maximum` limit numbers,
-    and `choices` limits strings. `default` is used if the property is neither required nor given. `example` appears in
-    the error message if a required property is missing.
+    `words` is the description for users. `minimum` and `maximum` limit numbers, and `choices` limits strings. `default`
+    applies if an optional property is not set. `example` is shown if a required property is missing.
     """
 
     name: str
@@ -197,7 +196,7 @@ def check_property_value(definition: PropertyDefinition, value: PropertyValue, p
 
 
 def check_property_count(given: Sized, known: int, owner: str, where: str) -> Problem | None:
-    """Return an error if `given` has far more than `known` properties, because validation would be slow."""
+    """Return an error if `given` has far more entries than the number `known`, to avoid slow validation."""
     if len(given) <= known + MAX_REPORTED_PROBLEMS:
         return None
     return error("too_many_properties", where=where, given=len(given), owner=owner, known=known)

@@ -44,9 +44,9 @@ AcceptableLoss = Literal["none", "any"]
 
 
 class CommitQuorum(Value, frozen=True, kw_only=True):
-    """The synchronous replication setting: how many standbys must have a commit before it is acknowledged.
+    """The synchronous replication setting: which and how many standbys must confirm each commit.
 
-    `copies` is that number, and `members` are the eligible nodes. With fewer members than `copies`, all commits block.
+    A commit needs confirmation from `copies` of the nodes in `members`. With too few members, all commits block.
     """
 
     members: tuple[int, ...] = ()
@@ -57,7 +57,7 @@ PRIMARY_ONLY_QUORUM = CommitQuorum()
 
 
 class DurabilityRecord(Value, frozen=True, kw_only=True):
-    """A stored guarantee that each acknowledged commit is on `primary` and the standbys that `setting` needs."""
+    """A guarantee that every acknowledged commit is on the node `primary` and its synchronous standbys."""
 
     primary: int
     setting: CommitQuorum = PRIMARY_ONLY_QUORUM
@@ -88,7 +88,7 @@ class ReplicationRecord(Value, frozen=True, kw_only=True):
     """The data identities from before adoptions, the newest first. A rebuild may overwrite such data."""
 
     def relies_on(self, node: int) -> bool:
-        """Return True if the node is the primary or a synchronous standby in a setting that may still apply."""
+        """Return True if any durability record that may still apply names the node as primary or standby."""
         return any(node == one.primary or node in one.setting.members for one in self.durability)
 
 

@@ -74,7 +74,7 @@ class Timeouts(Value, frozen=True, kw_only=True):
 
 
 class RequiredDependency(Value, frozen=True, kw_only=True):
-    """Requires each resource of a type to depend on a resource of one of `type_names` or of `resource_class`."""
+    """A dependency that every resource of a type must have: on one of `type_names` or `resource_class`."""
 
     type_names: tuple[str, ...] = ()
     resource_class: ResourceClass | None = None
@@ -83,12 +83,11 @@ class RequiredDependency(Value, frozen=True, kw_only=True):
 class Manifest(Value, frozen=True, kw_only=True):
     """The static metadata of a resource type: its properties, default timeouts and capabilities.
 
-    With `stop_failure_endangers_data`, a failed stop blocks failover until there is evidence that the resource has
-    stopped.
+    With `stop_failure_endangers_data`, a failed stop blocks failover until the resource is known to have stopped.
 
-    `handle_kinds` lists the OS objects that the type creates: `process`, `address`, `unit`, `file_system`, or `unknown`
-    for changes that only the type's code can undo, such as routes. Objects that may outlast the node's stop timeout
-    require a watchdog, a disk reservation or fencing for failover (design §4).
+    `handle_kinds` lists the kinds of OS objects that the type creates, such as `process`, `address` or `file_system`.
+    `unknown` stands for changes that only the type's code can undo. If the kernel cannot remove an object in time,
+    failover requires a watchdog, a disk reservation or fencing (design §4).
     """
 
     name: str
@@ -144,7 +143,7 @@ class Manifest(Value, frozen=True, kw_only=True):
 
     @property
     def required_proof(self) -> ProofLevel:
-        """The evidence that a lost node has stopped which this type needs for failover: `lease` or `watchdog`."""
+        """What failover of this type must wait for after a node is lost: `lease` expiry or `watchdog` reset."""
         harmless = KERNEL_ENFORCED_HANDLE_KINDS | {
             "replicated_disk"
         }  # the old primary can acknowledge no write (decision 0267)
@@ -152,7 +151,7 @@ class Manifest(Value, frozen=True, kw_only=True):
 
     @property
     def must_not_run_twice(self) -> bool:
-        """Return True if a resource can run outside the cluster, and a second instance would endanger its data."""
+        """True if the service might already run outside the cluster, and a second instance endangers data."""
         return self.can_adopt and self.stop_failure_endangers_data
 
     @property

@@ -1,4 +1,4 @@
-"""Defines what each node reports about the resource types that are registered or in use (decisions 0165, 0231)."""
+"""A node's status report on which resource types it can use (decisions 0165 and 0231)."""
 
 from __future__ import annotations
 

@@ -71,7 +71,7 @@ class UnitAnalysis(LocalValue, kw_only=True):
 
 
 def related_units(settings: UnitProperties) -> frozenset[str]:
-    """Return the units that stop with this systemd unit, that trigger it, or that it requires as mounts."""
+    """Return a systemd unit's related units: its triggers, required mounts, and units that stop with it."""
     mounts = {name for name in _names(settings, *_REQUIRED) if name.endswith(".mount")} - {"-.mount"}
     return frozenset(_companion_units(settings) | _names(settings, "TriggeredBy") | mounts)
 

@@ -1,7 +1,7 @@
 """systemd units that run as resources, and each node's status report about them (decision 0162).
 
-A resource of the type `systemd:nginx` runs `nginx.service`. Each node blocks starts of that unit from outside the
-cluster, such as at boot. The resource's group starts only after every node that is up has reported this block.
+A resource of the type `systemd:nginx` runs `nginx.service`. Each node ensures that only the cluster can start this
+unit, even at boot. The resource's group starts only after every node that is up has confirmed this protection.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ uncontrolled    the node could not take control of the unit, so systemd or a use
 
 
 class UnitsStatus(Value, frozen=True, kw_only=True):
-    """One node's report on whether only the cluster can start each systemd unit that is used as a resource."""
+    """A node's report on the systemd units used as resources: whether only the cluster can start them."""
 
     node: int
     incarnation: str

@@ -223,7 +223,7 @@ class GroupMoveRequest(Value, frozen=True, kw_only=True):
 
     @property
     def is_immediate(self) -> bool:
-        """True if the move is neither queued nor a cancellation. Such a request blocks the start of the group."""
+        """True if the move is neither queued nor a cancellation. The group then moves before it may start."""
         return not self.queue and not self.cancels
 
 
@@ -405,7 +405,7 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
 
     @property
     def awaits_check(self) -> bool:
-        """True if the resource is online, but still waits for the first pass of a known-good health check."""
+        """True if the resource is online, but its previously working health check has not passed yet."""
         check = self.flags.check
         return self.state == "online" and self.check_is_proven and not (check is not None and check.has_passed)
 
@@ -423,7 +423,7 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
 class GroupStatus(Value, frozen=True, kw_only=True):
     """The status of one group, as its owner reports it.
 
-    It is stale once the group is reassigned or the node restarts.
+    The status becomes stale when the group is reassigned or the owner restarts.
     """
 
     group: str
@@ -469,7 +469,7 @@ def group_state(states: list[ResourceState]) -> GroupState:
 
 
 def should_be_online(spec: ResourceSpec, intent: GroupIntent) -> bool:
-    """Return True if the resource should be online: by its own desired state if set, else by its group's."""
+    """Return True if the resource should be online. Its own desired state overrides that of its group."""
     return intent.own_states.get(spec.id, intent.persistent_state)
 
 

@@ -88,9 +88,9 @@ class MaskedStream:
 
 
 def decode_complete_lines(data: bytes, limit: int, *, keep_tail: bool = False) -> str:
-    """Decode program output. If it was truncated at `limit` bytes, drop the partial line.
+    """Decode program output. If the output was truncated at `limit` bytes, drop the partial line.
 
-    A partial line could contain an unmasked part of a secret. It is the last line, or the first with `keep_tail`.
+    That line could hold part of a secret. With `keep_tail`, it is the first line; otherwise it is the last.
     """
     if len(data) < limit:
         return data.decode(errors="replace")

@@ -1,6 +1,6 @@
-"""The heuristic for which names, and which parts of a value, are secret (decision 0227).
+"""Heuristics that recognize secrets, such as passwords, in names and values (decision 0227).
 
-An administrator can make any other value secret for one object with `--secret-file`.
+If the heuristics miss a secret, an administrator can mark it with `--secret-file`.
 """
 
 from __future__ import annotations

@@ -64,10 +64,10 @@ class SharedKeys(Value, frozen=True, kw_only=True):
 
 
 class NodeKeys(Value, frozen=True, kw_only=True):
-    """One node's shared keys, as sent to a node that lacks them.
+    """A node's copy of the keys that all nodes share, for sending to a node that lacks them.
 
-    The first certificate of each CA bundle signs new certificates, and the others are still trusted. Heartbeats are
-    sent with the first key in `heartbeat_keys`. New secrets are encrypted with the last key in `secret_keys`.
+    The first CA of each bundle signs new certificates, and the others are still trusted. Heartbeats are sent with the
+    first key in `heartbeat_keys`. New secrets are encrypted with the last key in `secret_keys`.
     """
 
     key_progress: KeyRotationProgress
@@ -82,7 +82,7 @@ class NodeKeys(Value, frozen=True, kw_only=True):
 
 
 def next_rotation(last: KeyRotation | None) -> KeyRotation:
-    """Return the initial state of the key rotation that follows `last`, abandoning `last` if it is unfinished."""
+    """Return the initial state of a new key rotation. It supersedes `last`, even an unfinished one."""
     return (
         KeyRotation(number=2)
         if last is None

@@ -20,10 +20,7 @@ def without_error_codes(text: str) -> str:
 
 
 def humanize_identifier(word: str) -> str:
-    """Format an API identifier for display, by replacing underscores with spaces: `partly online`.
-
-    Users and scripts thus see the same word for a state. docs/reference/states.md explains all states.
-    """
+    """Format an API identifier for display: `partly_online` becomes `partly online`."""
     return word.replace("_", " ")
 
 

@@ -11,7 +11,7 @@ RATE_LIMIT_PERIOD_S: Final = 60.0
 
 
 class LogRateLimiter:
-    """Limits the rate of log lines separately for each kind. Kinds are never evicted, so use only a few."""
+    """Rate-limits each kind of log line separately. Memory grows with the number of kinds, so use few."""
 
     def __init__(self, max_lines: int = MAX_LINES_PER_PERIOD) -> None:
         self._max_lines = max_lines

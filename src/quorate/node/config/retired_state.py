@@ -1,8 +1,7 @@
 """Archive the state directory of a machine that has left its cluster (design §3 and §8).
 
-The directory is renamed. If it is a mount point, its content moves into a subdirectory instead. The identity file moves
-first, so the machine is no longer a node even if the move is interrupted. The node's supervisor process (the sentinel)
-imports this module, so it may use only the standard library.
+Archiving renames the directory. A mount point cannot be renamed, so its files move to a subdirectory instead. The
+node's supervisor process imports this module, so the module may use only the standard library.
 """
 
 from __future__ import annotations
@@ -21,8 +20,8 @@ ARCHIVE_PREFIX: Final = "retired-"
 def archive_state(file_paths: FilePaths, suffix: str) -> Path:
     """Archive the state directory by renaming it, and return its new path. May raise OSError.
 
-    Also block the resources' systemd units on this machine, because other nodes may still run them, and delete any
-    replication keys that killed resources left behind.
+    Also prevent the resources' systemd units from starting on this machine, because other nodes may still run them.
+    Also delete leftover replication keys.
     """
     if file_paths.owns_machine:
         block_units()

@@ -179,7 +179,7 @@ class ApiContext:
         return None
 
     def vote_change_blocker(self) -> str:
-        """Return why a change of etcd's voters is delayed. Return "" if none is, or if this node is not leader."""
+        """Return why a change of etcd's voters must wait, or "". Only the coordinator returns a reason."""
         return self._votes_waiting() if self.leads() else ""
 
     def entropy(self, count_bytes: int) -> bytes:

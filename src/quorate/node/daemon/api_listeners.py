@@ -1,7 +1,7 @@
 """Start and stop the API's listeners.
 
-Importing the API code is slow, so the import runs in a thread and first waits for a lease renewal. Otherwise a
-restarted daemon could be killed as hung, or the node of a single-node cluster could lose its lease.
+Importing the API code is slow. The import runs in a thread, so that the daemon does not appear hung. It first waits
+briefly for a lease renewal, because competing for the CPU could make the node lose its lease.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ class ApiListeners:
         await self._listen_for_cluster()
 
     def console_problem(self) -> Problem | None:
-        """Return a warning if the web console failed to start on the last browser request, else None."""
+        """Return a warning if the web console, which starts on demand, failed its last start. Else None."""
         if self._console_proxy is None or not self._console_proxy.start_has_failed:
             return None
         node, file = self._context.local_spec().name, self._context.file_paths.log / "console.log"

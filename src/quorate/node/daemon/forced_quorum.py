@@ -10,9 +10,9 @@ from quorate.wire.sentinel_channel import EndProcess, MemberProgress
 
 
 def stop_if_quorum_was_forced(context: NodeContext) -> bool:
-    """Stop all resources and etcd, and return True, if heartbeats show that quorum was forced without this node.
+    """If heartbeats show that quorum was forced without this node, stop all resources and etcd.
 
-    The daemon must then exit. etcd cannot detect a forced quorum itself: as a sole voter, it contacts no other member.
+    Return True in that case; the daemon must then exit. The local etcd member may be unable to detect this itself.
     """
     newer = {one.peer.node: one.epoch for one in peers_on_newer_timeline(context.known_epoch, context.heard())}
     if not newer:

@@ -1,7 +1,7 @@
 """Adapt this node's heartbeat intervals to the current configuration (behaviours 02 §4.1).
 
-`core.authority.heartbeat_intervals` computes the intervals. The node's supervisor process, which sends the heartbeats,
-applies them (`node.sentinel.loop`). The lease duration is changed separately (`core.authority.lease_change`).
+`core.authority.heartbeat_intervals` computes the intervals. This module passes them to the sentinel, the node's
+supervisor process, which sends the heartbeats.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Notify resource hosts (the processes that run resources) of changed and deleted resources.
 
-After a change, each host gets the specs of its resources that may be affected, and detects the differences itself
-(behaviours 04 §8.2, decision 0112). This module remembers the last known specs, because a deleted resource's spec is
-gone from etcd.
+After a change, each host gets the current specs of the affected resources, and compares them with its own copies. See
+behaviours 04 §8.2 and decision 0112.
 """
 
 from __future__ import annotations
@@ -119,8 +118,8 @@ class HostNotifier:
     def _notify_deletion(self, spec: ResourceSpec) -> None:
         """Unload a deleted resource from its host process.
 
-        The resource type is told of the deletion only on the group's owner, or everywhere with
-        `delete_requires_all_nodes`.
+        The resource type's deletion hook runs only on the group's owner. With `delete_requires_all_nodes`, it runs on
+        every node.
         """
         is_notified = spec.delete_requires_all_nodes or spec.group in self._decisions.runs
         connections = [connection for connection in self._connections() if spec.id in connection.open_resources]

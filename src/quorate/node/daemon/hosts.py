@@ -1,10 +1,10 @@
-"""Manage the daemon's connections to the resource hosts: the processes that run this node's resources.
+"""Manage the daemon's connections to the resource hosts: the processes that run resources.
 
-There is one shared host, and a dedicated host for each resource with `separate_monitor`. The node's supervisor process
-(the sentinel) starts the hosts. Before it restarts a host, it terminates everything that the old host had started.
+There is one shared host, and a dedicated host for each resource with `separate_monitor`. The sentinel, the node's
+supervisor process, starts the hosts.
 
-The daemon connects to the hosts only after it has read etcd, which says to which group each resource belongs. Otherwise
-a restarted daemon could report a running group as stopped, and another node could start the group too.
+The daemon must read etcd before it connects to the hosts, to learn each resource's group. Otherwise a restarted daemon
+could report a running group as stopped, and another node could start the group too.
 """
 
 from __future__ import annotations
@@ -167,8 +167,8 @@ class HostConnections:
     def _host_for(self, spec: ResourceSpec) -> HostConnection:
         """Return the connection to the host process in which a resource must start.
 
-        A replicated resource stays in the process that has already loaded it. Its standby may be running there, and a
-        second instance would use the same data.
+        A replicated resource stays in the process that has already loaded it. Otherwise two processes could run the
+        replica on the same data.
         """
         specified = self.connection(resource_host_name(spec))
         if not spec.is_replicated:
@@ -307,14 +307,14 @@ class HostConnections:
             self._send_to_sentinel(channel.EndProcess(f"{HOST_PROCESS_PREFIX}{name}"))
 
     def _forget_replicas(self, connection: HostConnection) -> None:
-        """Keep a resource host's replicas from being promoted until they are reopened, perhaps in another host."""
+        """Block promotion of the replicas in this host process until they have been loaded again."""
         self._decisions.on_host_connected(connection.open_resources)
         self._waiting_replicas |= connection.open_resources
 
     # ---------------------------------------------------------------- reports from hosts
 
     def _connections_with(self, resource: str) -> list[HostConnection]:
-        """Return the connections to the host processes that run a resource, or else to the one that should."""
+        """Return the connections to the processes that run a resource. If none does, use its default host."""
         connections = [connection for connection in self._connections.values() if resource in connection.running]
         if connections:
             return connections
@@ -409,11 +409,10 @@ class HostConnections:
         self._decisions.on_contact_lost(self._resources_of(host))
 
     def _on_inventory(self, host: str, current: frozenset[str]) -> None:
-        """Process a host process's full list of running resources. Unlisted resources count as stopped.
+        """Handle a host process's complete list of running resources. Unlisted resources count as stopped.
 
-        That is safe, because a host is restarted only after everything that it had started is gone. After an upgrade, a
-        resource may still run in a host of the old release, so the list is held back until all such hosts have
-        reported.
+        This is safe, because a host restarts only after all its resources are gone. After an upgrade, resources may
+        still run in hosts of the old release. The list is therefore handled only after those hosts have reported.
         """
         if not host.startswith(PREVIOUS_RELEASE_HOST_PREFIX) and self._awaits_previous_release_hosts():
             self._waiting_inventories[host] = current

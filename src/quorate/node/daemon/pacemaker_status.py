@@ -28,9 +28,9 @@ class ResourceInstance(LocalValue):
 
 
 def pacemaker_status(view: ClusterView, group: str, primaries: Collection[str]) -> bytes:
-    """Return the cluster's nodes and a group's resources as XML.
+    """Return the cluster's nodes and a group's resources in the XML format of Pacemaker's `crm_mon`.
 
-    `primaries` are the resources that are promoted while online. A replicated resource has one entry per replica.
+    Resources whose IDs are in `primaries` appear as Promoted while online. Each in-sync standby has its own entry.
     """
     up = view.authority.up()
     nodes = [

@@ -1,7 +1,7 @@
-"""Serve the requests for locks, keys and status that the programs of this node's resources send.
+"""Serve API requests from the programs of this node's resources: locks, key-value data and status.
 
-The process that hosts a resource forwards these requests, and retries them if the handler returns None. The handler
-does so while its state is incomplete, as after a daemon restart, or if the request is for an outdated group assignment.
+The process that hosts a resource forwards each request, and retries if the handler returns None. That happens if the
+daemon's state is still incomplete after a restart, or if the request refers to an outdated group assignment.
 """
 
 from __future__ import annotations
@@ -35,9 +35,9 @@ MAX_REQUEST_THREADS: Final = 8
 
 
 class ProgramRequestHandler:
-    """Serves the requests for locks, keys and status from the programs of this node's resources.
+    """Serves API requests from the programs of this node's resources: locks, key-value data and status.
 
-    `locks_known` returns True if every resource host has reported its locks.
+    The callback `locks_known` returns True once all resource host processes have reported the locks that they hold.
     """
 
     def __init__(

@@ -89,8 +89,8 @@ class RunLoop:
     def exit(self, *, stop_node: bool, archive_state: str = "", restart: bool = False) -> None:
         """Make the daemon exit, and tell the sentinel (the node's supervisor process) what to do next.
 
-        `stop_node`: the sentinel exits too. `archive_state`: if not empty, the sentinel archives the state directory
-        with this suffix. `restart`: the sentinel's exit status requests a restart of the node.
+        With `stop_node`, the sentinel exits too. With `restart`, its exit status requests a restart of the node. A
+        non-empty `archive_state` is the name suffix under which the sentinel archives the state directory.
         """
         self._context.send_to_sentinel(channel.ServiceEnds(stop_node, archive_state, restart))
         self.ended.set()

@@ -1,8 +1,8 @@
 """Shut this node down when it is evicted from the cluster (behaviours 02 §5.3).
 
-The node leaves as in a clean stop, but its etcd member keeps running until the member's vote is removed: with two
-voters, a membership change needs both. Once the cluster no longer lists the node, the node's processes exit and its
-state directory is archived. A node that was down during its eviction archives the directory at its next start.
+The node stops cleanly, but its etcd member keeps running until the cluster has removed it: with two voters, a
+membership change needs both votes. The node then exits and archives its state directory. A node that was down during
+its eviction archives the directory at its next start.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class SelfEvictionHandler:
 
     @property
     def is_removed(self) -> bool:
-        """True if the cluster's node list has been read and lacks this node. A corrupt record counts as present."""
+        """True if this node is missing from the cluster's node list. False while that list has not been read."""
         return not self._context.view.authority.is_listed(self._context.node)
 
     def check(self) -> None:

@@ -1,6 +1,6 @@
 """Connect the daemon to the sentinel (the node's supervisor process), and dispatch the sentinel's messages.
 
-If the connection breaks, the daemon exits, so that it never runs alongside a replacement that the sentinel starts.
+If the connection breaks, the daemon exits. The sentinel starts a new daemon, and two must never run at the same time.
 """
 
 from __future__ import annotations

@@ -43,7 +43,7 @@ class GracefulShutdown:
         decisions: DaemonStateMachine,
         hand_overs: tuple[Callable[[], Awaitable[None]], ...] = (),
     ) -> None:
-        """`hand_overs` are awaited in order, after all groups have stopped here and before the node leaves."""
+        """`hand_overs` are async callbacks that run in order, after the groups stop and before the node leaves."""
         self._context = context
         self._run_loop = run_loop
         self._decisions = decisions
@@ -107,10 +107,10 @@ class GracefulShutdown:
             )
 
     async def _wait_for_others(self, timeout_s: float) -> None:
-        """If the whole cluster is stopping, keep this node's etcd member running until all other nodes have left.
+        """During a full cluster shutdown, keep the local etcd member running until all other nodes have left.
 
-        Otherwise the last nodes would lose quorum and could not record their clean stop. Give up after `timeout_s` plus
-        `STORE_WRITE_TIMEOUT_S`, or when no heartbeat has arrived for `STORE_WRITE_TIMEOUT_S`.
+        Otherwise the last nodes would lose quorum and could not record their clean stop. The wait ends after about
+        `timeout_s`, or earlier if the other nodes' heartbeats cease.
         """
         view, now_s = self._context.view, asyncio.get_running_loop().time
         heard_at_s = now_s()

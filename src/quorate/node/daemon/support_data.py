@@ -1,7 +1,7 @@
 """Collect troubleshooting data: diagnostics of this machine, and its logs.
 
-Administrators share this data, so the cluster's current secrets are masked before the data leaves the node. In a
-resource's log, which operators may read too, only that resource's own secrets are masked.
+Administrators may pass this data on, so this module masks all of the cluster's current secrets in it. A single
+resource's log is the exception: there, only the secrets of that resource are masked.
 """
 
 from __future__ import annotations
@@ -157,7 +157,7 @@ class _Reader(LocalValue):
         return LogChunk(start=start, text=gzip.compress(clean.encode()))
 
     def _secrets(self) -> SecretMask:
-        """Return a mask that hides every cluster secret that this node can decrypt. Only for administrators' output."""
+        """Return a mask that hides all secrets that this node can decrypt. Use it only in output for admins."""
         return self._mask_of(self._holders)
 
     def _mask_of(self, holders: Iterable[SecretHolder]) -> SecretMask:
@@ -213,9 +213,9 @@ def _own_journal(end_us: int, maximum: int) -> list[tuple[int, str]]:
 
 
 def _journal(unit: str, maximum: int, period: str) -> list[tuple[int, str]]:
-    """Return the newest entries of a unit, the oldest first. Times are microseconds since 1970.
+    """Return a systemd unit's last `maximum` journal entries in chronological order; empty without systemd.
 
-    `period` is an option of journalctl. The result is empty on a machine without systemd.
+    Each entry is (Unix time in microseconds, text). `period` is a journalctl option that limits the time range.
     """
     argv = ("journalctl", f"--unit={unit}", "--quiet", "--output=json", "--reverse", f"--lines={maximum}", period)
     found = list[tuple[int, str]]()

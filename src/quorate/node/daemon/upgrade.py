@@ -1,7 +1,7 @@
 """Upgrade this node in place to the installed release, while all groups keep running (decision 0194).
 
-The sentinel (the node's supervisor process) re-executes itself with the new release. Two dry runs come first: the new
-release must load its code and the node's files, and must resume from a copy of the sentinel's state.
+The sentinel (the node's supervisor process) re-executes itself with the new release. Before that, two dry runs test
+that the new release can read the node's files and can resume from the sentinel's saved state.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class UpgradeTask:
     """Executes the requests to upgrade this node."""
 
     def __init__(self, context: NodeContext, api: Context, api_listens: asyncio.Event) -> None:
-        """`api` is the request context with which the upgrade command is executed."""
+        """`api` is the context for running API commands. `api_listens` is set once the API server is listening."""
         self._api_listens = api_listens
         self._replaced_for = ""
         self._context = context
@@ -66,7 +66,7 @@ class UpgradeTask:
         self._response: asyncio.Future[StateCopied] | None = None
 
     def on_reexec(self, request: str) -> None:
-        """Record that the node's supervisor (the sentinel) has re-executed itself for the upgrade ID `request`."""
+        """Record that the node's supervisor process has re-executed itself. `request` is the upgrade's ID."""
         self._replaced_for = request
         if software_of(self._context.view, self._context.node).upgrade == request:  # only the daemon has restarted
             self._report_replacement()
@@ -79,7 +79,7 @@ class UpgradeTask:
             self._context.membership.software = replace(software, etcd=replace(software.etcd, restarts=True))
 
     def on_response(self, response: StateCopied) -> None:
-        """Deliver the sentinel's response to the waiting request."""
+        """Pass the supervisor process's response to the upgrade step that is waiting for it."""
         if self._response is not None and not self._response.done():
             self._response.set_result(response)
 
@@ -159,7 +159,7 @@ class UpgradeTask:
 
 
 def _trial() -> tuple[str, str]:
-    """Return the module name and option for a dry run of the sentinel. Slow, because it imports that module."""
+    """Return the arguments for `python -m` that dry-run the new supervisor process. Does a slow import."""
     from quorate.node.sentinel.next_program import DRY_RUN_OPTION, SENTINEL_MODULE
 
     return SENTINEL_MODULE, DRY_RUN_OPTION

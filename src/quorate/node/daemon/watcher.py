@@ -1,7 +1,7 @@
-"""Keep this node's cache of the store up to date: read everything, then watch for changes.
+"""Keep this node's cache of etcd up to date: read all keys, then watch for changes.
 
-If the store has compacted changes that this node has missed, everything is read again. A cluster's first node
-initializes the store.
+If the watch falls behind etcd's compaction, all keys are read again. On a cluster's first node, this module also writes
+the initial configuration to etcd.
 """
 
 from __future__ import annotations
@@ -102,7 +102,7 @@ class Watcher:
     async def initialize_store(self) -> None:
         """Write the initial configuration from `quorate cluster create` to an empty etcd. May raise StoreError.
 
-        If this node has seen the cluster's data before, only log a warning: etcd was wiped or is another cluster's.
+        If this node has read cluster data before, write nothing and log a warning: etcd has been wiped or replaced.
         """
         file_paths, saved = self._context.file_paths, self._context.saved_cluster
         if file_paths.cluster_formed.exists():

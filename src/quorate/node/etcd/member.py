@@ -1,8 +1,8 @@
 """Start this node's etcd member and promote it to a voter (design §3).
 
-The member joins etcd as a learner, and is promoted once it has caught up. Meanwhile its vote is recorded as pending:
-quorum decisions must then hold both with and without that vote (rule 4, design §4). Each step is idempotent and retried
-until it succeeds. The node can run groups before it has an etcd member.
+The member joins etcd as a learner, and is promoted once it has caught up. During the promotion, the cluster cannot know
+whether the member already votes. So quorum decisions must be valid in both cases (design §4, rule 4). Each step is
+idempotent and retried until it succeeds.
 """
 
 from __future__ import annotations
@@ -107,8 +107,8 @@ def learner_marker_path(data_dir: Path) -> Path:
 def archive_directory(data_dir: Path, never_voted: Path) -> str:
     """Archive a removed etcd member's data directory, and return a message for the log.
 
-    Only the newest `MAX_ARCHIVED_DATA_DIRS` archives are kept. If the marker file `never_voted` exists, the member has
-    no unique data, so the directory and the marker are deleted instead.
+    Only the newest `MAX_ARCHIVED_DATA_DIRS` archives are kept. `never_voted` is the path of a marker file. If that file
+    exists, the member was only a learner, so its directory is deleted instead of archived.
     """
     if never_voted.exists():
         shutil.rmtree(data_dir)
@@ -160,7 +160,7 @@ class LocalMember:
         return self._file_paths.store / member_name(self._identity.node)
 
     async def start(self) -> None:
-        """Wait until the node's running processes are known, then start the etcd member if its data is safe to use."""
+        """Start the local etcd member if its data is safe to use. First wait for the list of running processes."""
         while not self._context.processes:
             await self._context.stepped()
         if self._is_abandoned:
@@ -169,7 +169,7 @@ class LocalMember:
             self.start_existing(self._context.local_spec(), self._context.nodes())
 
     def start_existing(self, own: NodeSpec, nodes: tuple[NodeSpec, ...]) -> bool:
-        """Start the etcd member if it has data or founds a new cluster. Return True if it was started."""
+        """Start the etcd member if it has a data directory or bootstraps a new cluster. Return True if started."""
         first = bool(own.votes) and not any(spec.votes for spec in nodes if spec.node != own.node)
         if not self.data_dir.exists():
             if not first:
@@ -220,7 +220,7 @@ class LocalMember:
         )
 
     async def run(self) -> None:
-        """Run forever, adding and promoting this node's etcd member whenever the node should vote but does not."""
+        """Add and promote this node's etcd member whenever the node should be a voter but is not. Never returns."""
         message, inputs, idle_steps, is_under_way = "", self._inputs(), 0, False
         while True:
             idle_steps = 0 if is_under_way or inputs != self._inputs() else idle_steps + 1
@@ -341,7 +341,7 @@ class LocalMember:
         return learner_marker_path(self.data_dir)
 
     def _initial_cluster(self, own: NodeSpec, members: tuple[Member, ...]) -> tuple[tuple[str, str], ...]:
-        """Return etcd's `--initial-cluster` as (name, peer address) pairs. An unnamed member is taken to be local."""
+        """Return etcd's `--initial-cluster` as (name, peer address) pairs. An unnamed member gets the local name."""
         return tuple(
             (m.name or member_name(own.node), m.peerURLs[0].removeprefix("https://"))
             for m in sorted(members, key=lambda member: member.id)

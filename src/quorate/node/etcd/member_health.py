@@ -1,10 +1,10 @@
 """Monitor this node's etcd member, and report to the cluster if it fails (decision 0077).
 
-A failure is written through the other etcd members. The write is a compare-and-swap on this node's membership record
-and its previous status (design §4, rule 14).
+The node writes the failure report through the other etcd members. The write is rejected if the node's cluster
+membership or its previous report has changed meanwhile (design §4, rule 14).
 
 etcd does not detect silent disk corruption. So after the local member starts, this node prefers the other members for
-reads until a comparison shows that the local data matches theirs.
+reads until a hash comparison shows that all have the same data.
 """
 
 from __future__ import annotations
@@ -164,9 +164,9 @@ class MemberHealthTask:
             self._health.record_check(self._now(), responded=True)
 
     def _is_quiet(self) -> bool:
-        """Return True if the status request to the etcd member can be skipped because nothing has changed.
+        """Return True if this check can skip polling the local etcd member, because the cluster is idle.
 
-        Two responses at the same revision are required: a log position is only published after the next response.
+        Polling continues until two responses show the same revision: the Raft log position is reported one poll late.
         """
         context, revision = self._context, self._view.position.revision
         return (
@@ -191,9 +191,9 @@ class MemberHealthTask:
             self._trust(False)
 
     def problem(self) -> Problem | None:
-        """Return a problem if the etcd members' data differs, unless this node's status already reports that.
+        """Return a problem if the etcd members have different data, unless this node has recorded that in etcd.
 
-        This fallback is needed because a node with diverged data may be unable to join and write its status.
+        A node with diverged data may be unable to join the cluster, and then cannot record anything in etcd.
         """
         known, name = self._view.store_member_status(self._node), self._context.local_spec().name
         if not self._disagrees or (known is not None and known.data_difference):
@@ -273,7 +273,7 @@ class MemberHealthTask:
         await self._store.commit(guards, [Put(key, encode(status))])
 
     def _election_ms(self, reported_ms: int) -> int:
-        """Return the etcd election timeout for this node's status, or 0 if it is as configured and not changing."""
+        """Return the election timeout to report for the local etcd member, or 0 if there is nothing to report."""
         if not self._responses:
             return reported_ms
         found_ms = read_election_timeout_ms(self._pid)

@@ -34,7 +34,7 @@ class MemberRebuildTask:
     """Automatically rebuilds this node's etcd member if its data is unusable."""
 
     def __init__(self, context: NodeContext, age: RollbackGuard, api: Context, member: LocalMember) -> None:
-        """`api` is the request context with which the rebuild command is executed."""
+        """`api` is the context for running the API command that rebuilds an etcd member."""
         self._context = context
         self._api = api
         self._view = context.view

@@ -1,7 +1,7 @@
 """Report this node's etcd version, and restart its etcd member after a package upgrade (decision 0246).
 
-The versions of all members are also saved in a file. At startup, that file is used to reject an unsafe etcd upgrade or
-downgrade before etcd touches the data.
+This module also saves the versions of all etcd members in a file. At startup, the node reads that file to reject an
+unsafe etcd upgrade or downgrade before etcd touches the data.
 """
 
 from __future__ import annotations
@@ -113,10 +113,7 @@ class MemberVersionTask:
                         self._set_report(replace(self._report, of_quorum_resource=version))
 
     async def _restart(self, pid: int) -> None:
-        """Restart the etcd member with the installed version, or cancel the restart if it is unsafe.
-
-        No other node upgrades meanwhile.
-        """
+        """Restart the local etcd member with the installed version, or cancel the restart if it is unsafe."""
         context, view, report = self._context, self._view, self._report
         has_member = bool(context.local_member_url())
         if self._file is None or (has_member and (pid != self._queried_pid or pid == self._restarted_pid)):
@@ -141,7 +138,7 @@ class MemberVersionTask:
             self._set_report(replace(report, restarts=False))
 
     async def _do_others_respond(self) -> bool:
-        """Return True if all other etcd members respond and have a leader. Their status records can lag by 8 s."""
+        """Return True if all other etcd members respond and have a leader. Polls them, as the cache can lag."""
         try:
             urls = self._context.other_member_urls().values()
             return all([(await self._context.etcd_client.status(url)).leader for url in urls])

@@ -1,6 +1,6 @@
 """Detect another program that occupies a port of this node's etcd member and keeps the member from starting.
 
-A conflict counts only if two consecutive checks find it, because the listener may be the member, just started.
+A conflict is reported only after two consecutive checks find it. The first may have seen etcd itself, just starting.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Check that this machine has etcd, in a release without known data-loss or corruption bugs.
+"""Check that the installed etcd version has no known data-loss or corruption bugs.
 
-The check runs when a node or witness host is set up, and when it starts. A restart of the daemon alone skips the check,
+The check runs at the setup and at each start of a node or witness host. It is skipped if only the daemon restarts,
 because the daemon must renew the node's lease quickly (decision 0024).
 """
 
@@ -54,7 +54,7 @@ def check_etcd_installed(setting: str) -> Problem | None:
 
 
 def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> EtcdCheckResult:
-    """Check that etcd is installed, is writable only by root, and is an accepted release."""
+    """Check that etcd is installed, that only root can modify the binary, and that its version is supported."""
     if (missing := check_etcd_installed(settings.etcd)) is not None:
         return EtcdCheckResult(problems=() if may_be_missing else (missing,))
     binary = settings.etcd or str(find_binary(os.environ))
@@ -122,10 +122,9 @@ def check_version(shown: str, *, untested: bool = False) -> str:
 
 
 def parse_version(text: str) -> str:
-    """Parse the release, such as 3.4.23, from the output of `etcd --version`.
+    """Parse the version, such as 3.4.23, from the output of `etcd --version`.
 
-    Return "" for a pre-release or unrecognized output. A distribution's suffix after a plus sign names a build, not
-    another release.
+    Return "" for a pre-release or unrecognized output. A build suffix such as `+dfsg` is ignored.
     """
     found = re.search(r"^etcd Version: (\d+\.\d+\.\S+)\s*$", text, re.MULTILINE)
     return format_version(parse_etcd_version(found[1])) if found else ""

@@ -101,7 +101,7 @@ class RollbackGuard:
 
     @property
     def needs_rebuild(self) -> bool:
-        """True if the etcd member must be rebuilt, and has no unique changes for an administrator to review."""
+        """True if the local etcd member's data is corrupt or rolled back, and can be discarded without loss."""
         return not isinstance(self.blocked_by, LogAheadOfCluster) and (self.is_corrupt or self.blocked_by is not None)
 
     def last_seen_log(self, node: int) -> RaftLogPosition | None:
@@ -181,16 +181,16 @@ class RollbackGuard:
         return len(self._other_voters()) + 1 + self._context.quorum_spec.votes
 
     def _has_to_compare(self, heard: Collection[Heard]) -> bool:
-        """Return True if the stopped etcd member's data must be compared with the cluster's before it starts.
+        """Return True if the local etcd member's data must be compared with the cluster's before the member starts.
 
-        That is so if the other members have a majority. A first comparison is also tried if they only seem to have one.
+        A comparison needs the other members to have quorum. If their quorum is only likely, compare just once.
         """
         return has_majority_without_member(heard, self._total_votes()) or (
             not self._compared and seems_quorate_while_stopped(heard, self._total_votes())
         )
 
     async def _compare(self) -> None:
-        """Block the etcd member if its disk does not match the cluster. If etcd is unavailable, do nothing."""
+        """Block the local etcd member if its data conflicts with the cluster's. Do nothing if etcd is down."""
         removals = self._removals
         try:
             previous = self._own is not None and not await self._is_listed(self._own.member)
@@ -204,7 +204,7 @@ class RollbackGuard:
     def record_progress(self, member: int, last_entry: int, *, led: bool) -> None:
         """Record the running etcd member's Raft log position. `led` is True if the member has a leader.
 
-        The position is published only at the next call, because etcd reports an entry shortly before it is on disk.
+        Heartbeats announce this position only after the next call, because etcd may not have flushed the entry yet.
         """
         before, self._last_progress = self._last_progress, RaftLogPosition(f"{member:x}", last_entry)
         self._had_leader, self.damage = led, ""
@@ -313,7 +313,7 @@ class RollbackGuard:
         self._context.send_to_sentinel(EndProcess("etcd"))
 
     async def _block_member(self, found: LogRollback | LogAheadOfCluster | DataMismatch) -> None:
-        """Block the etcd member from starting. Persist the reason, except a rollback, which each start re-detects."""
+        """Block the etcd member from starting. Save the reason on disk, unless the reason is a disk rollback."""
         self.blocked_by, removals = found, self._removals
         self._context.send_to_sentinel(MemberProgress(self.local_log, in_use=False, led=False))
         log.warning("database member", detail=f"the etcd member does not run: {self.problem()}")

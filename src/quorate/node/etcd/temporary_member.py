@@ -68,7 +68,7 @@ async def fetch_members(
 def peer_list(members: Iterable[Member]) -> PeerList:
     """Return etcd's `--initial-cluster` list for a new member, as (name, peer address) pairs.
 
-    A member without a name has never run, and is taken to be the quorum resource's.
+    etcd lists a member that has never started without a name. Such a member gets the name `QUORUM_MEMBER_NAME`.
     """
     return tuple((m.name or QUORUM_MEMBER_NAME, m.peerURLs[0].removeprefix("https://")) for m in members)
 
@@ -78,8 +78,8 @@ def temporary_member_certificate(
 ) -> MemberTls:
     """Issue one TLS certificate for this node's etcd member and for the temporary members that replace lost ones.
 
-    The certificate covers the addresses of all these members: etcd checks a peer's source address against the
-    certificate, and between members on one machine the source address equals the destination address.
+    The certificate lists the IP addresses of all these members. They run on one machine, so a connection between them
+    can come from any of these addresses, and etcd checks the source address against the certificate.
     """
     from quorate.adapters import pki  # a large module, and most daemons never sign anything
 

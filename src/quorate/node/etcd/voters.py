@@ -1,7 +1,7 @@
 """Add and remove etcd's voting members, as `core.quorum.votes` decides (design §3).
 
-Only the coordinator (the cluster's elected leader node) makes changes, one at a time. Each write of a node's voter
-status is a compare-and-swap that also fails if the coordinator has changed. Repeating a request to etcd is safe.
+Only the coordinator (the cluster's elected leader node) changes the voters, one at a time. A compare-and-swap keeps a
+former coordinator from recording a change. Every request to etcd is safe to retry.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class VoterTask:
     """Changes etcd's voters while this node is the coordinator."""
 
     def __init__(self, context: NodeContext, record_open: Callable[[], str]) -> None:
-        """`record_open` returns why the file or object-store witness may still let a node continue alone, or ""."""
+        """`record_open()` returns why voter changes must wait for the two-node tie-breaker, or "" if they need not."""
         self._context = context
         self._record_open = record_open
         self.wait_reason = ""

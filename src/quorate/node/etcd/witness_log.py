@@ -1,6 +1,6 @@
-"""Remember the log position of a witness host's etcd member (decision 0130).
+"""Save the Raft log position of a witness host's etcd member on disk (decision 0130).
 
-Both the nodes and the witness host save this position, so they can detect that the witness host's disk was rolled back.
+The nodes and the witness host each keep a copy, to detect that the witness host was restored from an old disk image.
 """
 
 from __future__ import annotations

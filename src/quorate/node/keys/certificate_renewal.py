@@ -1,6 +1,6 @@
-"""Renew this node's certificate before it expires, and load a new certificate as soon as its file changes.
+"""Renew this node's certificate before it expires, and reload the certificate file when it changes.
 
-A command can also renew the certificate; the daemon notices that by the file's mtime. CA certificates are not renewed
+The file also changes when an administrator renews the certificate manually. CA certificates are not renewed
 automatically, so the node warns before they expire.
 """
 

@@ -85,7 +85,7 @@ class CertificateSigner:
     def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyRotationProgress]:
         """Sign a witness host's certificate.
 
-        Return it and the node CA's certificates, both in PEM, and this node's key rotation status.
+        Return (the new certificate in PEM, the node CA's certificates in PEM, this node's key rotation status).
         """
         from quorate.adapters import pki
 

@@ -27,7 +27,7 @@ class KeyActivator:
         certificate_renewed: Callable[[], None],
         restart_quorum_member: Callable[[float], Awaitable[None]],
     ) -> None:
-        """`restart_quorum_member(timeout_s)` restarts the quorum resource's etcd member and waits until it is up."""
+        """`restart_quorum_member(timeout_s)` restarts the etcd member on the quorum storage, and waits for it."""
         self._restart_quorum_member = restart_quorum_member
         self._context = context
         self._certificate_renewed = certificate_renewed

@@ -130,8 +130,8 @@ def use_new_keys(held: NodeKeys) -> NodeKeys:
 def reject_old_keys(held: NodeKeys) -> NodeKeys:
     """Return the key set after the last step of a key rotation: the old keys are no longer trusted.
 
-    There are two exceptions. The API still accepts certificates from the old CAs, because it also checks each client's
-    public key against etcd. And secrets encrypted with an old key remain readable.
+    Secrets encrypted with an old key remain readable. The API also keeps accepting certificates from the old CAs. That
+    is safe, because the API checks each client's public key against etcd.
     """
     used, *previous = split_pem_bundle(held.node_cas)
     return replace(

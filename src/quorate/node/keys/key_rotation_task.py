@@ -1,10 +1,10 @@
 """Perform this node's steps in rotating the keys that all nodes share (decision 0151).
 
 `core.housekeeping.key_rotation` decides which node takes the next step. A node that was off during a rotation cannot
-reach etcd with its old certificate, so it requests the current keys from other nodes.
+reach etcd with its old certificate, so it fetches the current keys from other nodes.
 
-A node also asks for newer keys at startup, and periodically asks the nodes marked down. Otherwise it could end up in a
-rogue cluster that an evicted machine has started with the old keys and data.
+Each node also asks its peers for newer keys at startup, and keeps asking those that are marked down. Otherwise the node
+could join a rogue cluster that an evicted machine runs with the old keys.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ class KeyRotationTask:
                 await self.check_absent_nodes()
 
     async def check_absent_nodes(self) -> None:
-        """Fetch keys from the nodes marked down, and adopt them if they are newer and a majority has them.
+        """Fetch the shared keys from the nodes marked down. Switch to newer keys if a majority of nodes has them.
 
         May raise OSError and CorruptData.
         """
@@ -197,7 +197,7 @@ class KeyRotationTask:
     async def _take_missed_step(self, known: Versioned[KeyRotation]) -> None:
         """Catch up if etcd marks the key rotation as done, but this node still has older keys.
 
-        Fetch the new keys from another node. If no node has them, start the rotation again.
+        Fetch the new keys from another node. If no responding node has the new keys, start another rotation.
         """
         held = await in_thread(key_files.read_keys, self._directory)
         if has_missed_rotation(known.record, held.key_progress) and known.record.number > 1:
@@ -240,9 +240,9 @@ class KeyRotationTask:
         return {node: status.record for node, status in self._view.key_statuses.items()}
 
     async def _query_others(self, wanted: Iterable[int] | None = None) -> list[NodeKeys]:
-        """Request the shared keys from the nodes in `wanted`, and return the keys of those that respond.
+        """Request the shared keys from the nodes in `wanted`, and return the key sets received.
 
-        If `wanted` is None, query the next `MAX_QUERIED_NODES` other nodes.
+        If `wanted` is None, query up to `MAX_QUERIED_NODES` other nodes, chosen round-robin.
         """
         others = [spec for spec in self._context.nodes() if spec.node != self._node]
         if wanted is None:

@@ -1,6 +1,6 @@
-"""Renew the local node's certificate. The node signs it itself, because every node has the CA key.
+"""Renew the local node's certificate. Every node has the CA key, so renewal works without a running cluster.
 
-Renewal needs no running cluster. It happens before the certificate expires, or if an address of the node is missing.
+A certificate is renewed if it expires soon, or if it does not cover all of the node's addresses.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Let one of two nodes continue alone, using a light witness: a tie-breaker file or object (decision 0035).
 
-This module polls the witness and executes the decisions of `core.quorum.light_witness`. Only the node named in the
-witness's record may remove its peer's etcd member. That node first saves the member's ID on disk. Until the removal is
-complete, the record must not be reset to allow both nodes.
+This module polls the witness and executes the decisions of `core.quorum.light_witness`. The witness stores which node
+has won the tie-break. Only the winner may remove its peer's etcd member, and it first saves that member's ID on disk.
+The witness must keep naming the winner until the removal is complete.
 """
 
 from __future__ import annotations
@@ -83,9 +83,9 @@ class LightWitnessTask:
     # ---------------------------------------------------------------- public interface
 
     def why_record_open(self) -> str:
-        """Return why the light witness (a tie-breaker file or object) may still let a node continue alone, or "".
+        """Return why changes of etcd's voters must wait for the two-node tie-breaker, or "" if they need not.
 
-        Some etcd membership changes must wait until this returns "".
+        They must wait as long as the tie-breaker file or object could still let one node continue alone.
         """
         if light_witness_kind(self._context.quorum_spec) is None or (
             self._context.quorum_spec.model != "light_witness" and is_witness_unused(self._context.view)
@@ -116,8 +116,8 @@ class LightWitnessTask:
     async def forbids_start(self) -> bool:
         """Return True if this node's etcd member must not start, because that would cause a split brain.
 
-        That is so if the member would be the only voter while the tie-breaker witness names the other node, as after a
-        forced quorum. If the witness does not respond, return False: the survivor of a failure must be able to restart.
+        The risk exists if the member would be the only voter, although the witness names the other node as the winner.
+        If the witness is unreachable, return False, so that the survivor of a failure can restart.
         """
         kind = light_witness_kind(self._context.quorum_spec)
         if kind is None:

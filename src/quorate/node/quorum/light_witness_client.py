@@ -49,7 +49,7 @@ class LightWitnessClient:
         return self._state_file
 
     def close(self) -> None:
-        """Drop the light witness and its cached state, because the cluster no longer uses it."""
+        """Forget the tie-breaker witness and its cached record, because the cluster no longer uses that witness."""
         self._witness, self._state_file, self._location = None, None, ("", "")
         self.record, self.won_record, self.reached, self.problem, self.in_doubt = None, None, False, "", True
 
@@ -64,9 +64,9 @@ class LightWitnessClient:
             self._location = (kind, path)
 
     async def read(self) -> None:
-        """Read the tie-breaker record into `record`.
+        """Read the two-node tie-breaker's record from the witness into `self.record`.
 
-        Raises OSError if its generation number cannot be saved locally.
+        Raises OSError if the record's generation number cannot be saved on the local disk.
         """
         assert self._witness is not None
         try:
@@ -87,8 +87,8 @@ class LightWitnessClient:
     async def swap(self, holder: int, *, alone: bool) -> None:
         """Compare-and-swap the tie-breaker record, to set `holder` as the node that may continue alone.
 
-        Pass `alone` if this node is about to continue alone: on success, `won_record` is then set. Raises WitnessLost
-        if the witness does not respond; the outcome is then unknown, and `in_doubt` is True.
+        If `alone` is True and the swap succeeds, the new record is also stored in `won_record`. Raises WitnessLost if
+        the witness does not respond; the outcome is then unknown, and `in_doubt` is True.
         """
         assert self._witness is not None
         node, previous, doubted = self._context.node, self.record, self.in_doubt
@@ -117,7 +117,7 @@ class LightWitnessClient:
         return WITNESS_ROLLBACK_MESSAGE if self.record.generation < self.state_file.state.seen else ""
 
     def is_held_by_peer(self) -> bool:
-        """Return True if the light witness's record allows only another node to continue alone."""
+        """Return True if the witness's record names the other node as the winner of the two-node tie-break."""
         return (
             self.reached
             and self.record is not None
@@ -125,9 +125,9 @@ class LightWitnessClient:
         )
 
     def why_not_closed(self) -> str:
-        """Return why the tie-breaker record may still let a node continue alone, or "" if it cannot ("closed").
+        """Return why the tie-breaker witness could still let one node continue alone, or "" if it cannot.
 
-        Some etcd membership changes must wait until the record is closed.
+        Some etcd membership changes must wait until this method returns "".
         """
         if not self.reached:
             return "the light witness does not respond, and its record may still be open"

@@ -1,9 +1,9 @@
 """Run an empty, temporary etcd member in place of the lost peer's, so that a two-node cluster can elect a leader.
 
-The temporary member runs on this machine with the peer's etcd IP address. Its data is disposable, because this node's
-own member has all of it. `core.quorum.light_witness` decides when it may run.
+The temporary member runs on this machine with the peer's etcd IP address. Its data is only a disposable copy of the
+local member's data. `core.quorum.light_witness` decides when the temporary member may run.
 
-The temporary member survives a daemon restart, so a new daemon stops any that it finds and starts over.
+The process outlives a daemon restart, so a new daemon first stops any leftover temporary member.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Persist this node's progress with the light witness (a tie-breaker file or object), for use after a crash.
+"""Persist this node's state for the light witness (a tie-breaker file or object), for use after a crash.
 
-The state includes the newest record generation seen, and any etcd member removal in progress.
+The state includes the highest generation number read from the witness, and any etcd member removal in progress.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class LightWitnessStateFile:
             await self._write(LightWitnessState(kind=kind, path=path))
 
     async def record_generation(self, generation: int) -> None:
-        """Persist the highest generation number of the light witness's record that this node has observed."""
+        """Persist the highest generation number that this node has read from the tie-breaker witness."""
         if generation > self.state.seen:
             await self._write(replace(self.state, seen=generation))
 

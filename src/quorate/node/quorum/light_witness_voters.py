@@ -1,7 +1,7 @@
 """Query and change the etcd membership of a two-node cluster with a file or object-store witness (decision 0035).
 
 The member list is read from etcd's peer port, because a starting member opens its client port only once it has a
-leader. The local member's ID is saved in a file, so that it can be recognized in that list.
+leader. This module saves the local member's ID in a file, to find the local member in that list.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class MemberPair(LocalValue):
 
     @property
     def voters(self) -> Literal["alone", "both", "other"]:
-        """Return "alone" if only this node votes in etcd, "both" if it and its peer vote, and else "other"."""
+        """Return who votes in etcd: "alone" for only this node, "both" for it and its peer, otherwise "other"."""
         if self.own is None:
             return "other"
         return "alone" if self.other is None else "both"
@@ -70,9 +70,9 @@ class MemberPairManager:
             self._peers = None
 
     async def read_pair(self, state_file: LightWitnessStateFile) -> MemberPair | None:
-        """Query the local etcd member for both nodes' members. Return None if it does not respond.
+        """Return the etcd members of both nodes, or None if the local etcd member does not respond.
 
-        Raises OSError if the member's ID cannot be saved.
+        Raises OSError if the local member's ID cannot be saved on disk.
         """
         own = self._context.local_spec()
         status: StatusResponse | None = None
@@ -95,8 +95,8 @@ class MemberPairManager:
     async def remove(self, other: Member, spec: NodeSpec, state_file: LightWitnessStateFile) -> None:
         """Perform the next step of removing the peer's etcd member, so that this node can continue alone.
 
-        The steps are: save the member's ID on disk, mark its vote as pending, and ask etcd to remove the member. etcd
-        rejects the request until all voters have been connected for 5 s.
+        The steps are: save the member's ID on disk, record the removal as pending, and ask etcd to remove the member.
+        etcd rejects the request until all voters have been connected for 5 s.
         """
         context = self._context
         await state_file.record_removal(other.id)

@@ -1,7 +1,7 @@
 """Control the process that manages the quorum storage (a shared disk or directory), and report its status.
 
-The daemon sends that process (`node.quorum.storage_process`) a desired state, the `StorageOrder`. The desired state
-follows from the cluster configuration, this node's lease, and whether an active peer is reachable (design §3).
+The daemon sends a desired state, the `StorageOrder`, to `node.quorum.storage_process`. That state depends on the
+cluster configuration, this node's lease, and the reachability of its peers (design §3).
 """
 
 from __future__ import annotations

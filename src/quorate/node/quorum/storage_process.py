@@ -1,10 +1,10 @@
 """A separate process that claims the quorum storage (a shared disk or directory) and runs an etcd member on it.
 
-The daemon sends the desired state, and `core.quorum.storage_claims` decides each step (design §3). This process is not
-a child of the daemon, so a daemon restart does not cost the storage's vote, and hung storage blocks nothing else.
+The daemon sends the desired state, and `core.quorum.storage_claims` decides each step (design §3). The etcd member
+keeps voting while the daemon restarts, and hung storage cannot block the daemon.
 
 The etcd member inherits the storage's lock or mount, and the kernel kills the member when this process exits. A clean
-shutdown stops the member, releases the claim, and closes the socket, in that order.
+shutdown stops the member, releases the storage, and closes the socket, in that order.
 """
 
 from __future__ import annotations
@@ -419,9 +419,9 @@ class QuorumStorageProcess:
         self._update_status(runs=True, authorities=order.authorities)
 
     async def _stop_member(self, storage_control: QuorumStorageController, timeout_s: float) -> None:
-        """Stop the etcd member. If this node's claim on the storage expires first, report that control is lost.
+        """Stop the etcd member on the quorum storage.
 
-        A member with hung writes, as on NFS, can outlast the claim even after SIGKILL.
+        If the stop outlasts this node's claim on the storage, as with hung NFS writes, report the claim as lost.
         """
         expiry = asyncio.get_running_loop().call_later(
             storage_control.expires_at - boot_time_s(), self._report_no_control

@@ -1,6 +1,6 @@
 """Block the resources' virtual IPs with nftables as soon as the node's lease expires (design §2 b).
 
-If the filter fails, that is only logged: the virtual IPs are removed anyway, shortly after the lease expires.
+An nftables error is only logged, because the virtual IPs are removed anyway shortly after the lease expires.
 
 Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
@@ -41,7 +41,7 @@ class VirtualIpLeaseFilter:
 
     @property
     def table(self) -> str:
-        """The name of the nftables tables that list the virtual IPs to block; "" if the filter is off."""
+        """The nftables table name under which the virtual IPs are listed, or "" if the filter is off."""
         return NFT_TABLE_NAME if self._guard is not None else ""
 
     def renew(self, until: float) -> None:

@@ -1,7 +1,8 @@
 """Run the `stop` action of the OCF agents on a node that has lost its lease (decision 0270).
 
-Only an agent can undo its own addresses, routes or links, so a helper process calls each agent's `stop`. The resources
-count as stopped only when the helper exits with status 0, never after a timeout. Until then, the watchdog is not fed.
+Only an agent can undo the addresses, routes or links that it has set up. A helper process calls each agent's `stop`.
+The resources count as stopped only when the helper exits with status 0. Until then, the node does not feed its
+watchdog.
 
 Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
@@ -50,7 +51,7 @@ class AgentStopper:
         return not self.children.running() and boot_time_s() >= self._next_at
 
     def begin(self, resources: Iterable[str]) -> None:
-        """Spawn a helper that runs OCF `stop` for `resources`, in order. Kill the resources' processes first."""
+        """Spawn a helper that runs OCF `stop` for each resource. The caller must have killed their processes."""
         paths, left = self._paths, [resource for resource in resources if resource not in self._stopped]
         self._stopping, self._next_at = frozenset(left), boot_time_s() + MIN_BACKOFF_S
         argv = (

@@ -45,7 +45,7 @@ class DaemonConnection:
         on_connect: Callable[[], None],
         previous: int = -1,
     ) -> None:
-        """Listen on the socket at `path`. `previous` is a connection's descriptor inherited over a re-exec, or -1."""
+        """Listen at `path`. `previous` is the file descriptor of a connection kept across a re-exec, or -1."""
         self._selector = selector
         self._on_message = on_message
         self._on_connect = on_connect
@@ -111,7 +111,7 @@ class DaemonConnection:
             self._on_message(message)
 
     def send(self, message: channel.ToDaemon) -> None:
-        """Send a message to the daemon. If it is not reading, only the latest message of each type stays queued."""
+        """Send a message to the daemon. While the daemon is not reading, queue only the latest of each type."""
         if self._connection is None:
             return
         previous = self._waiting.get(type(message))

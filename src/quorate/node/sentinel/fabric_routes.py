@@ -1,6 +1,6 @@
 """Maintain the routes to the other nodes' fabric addresses: the fixed IPs of their etcd members (design §3).
 
-When heartbeats show that a network has failed, the route moves to another one, which `core.network.routes` chooses.
+When heartbeats show that a network has failed, `core.network.routes` chooses another network for the route.
 
 Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
@@ -62,10 +62,10 @@ class EtcdPeerRoutes:
         large_packet_networks: tuple[str, ...],
         now: float,
     ) -> str | None:
-        """Route a peer's etcd IP, `fabric`, over the best working network. Return that network if the route changed.
+        """Route the peer's etcd IP address `fabric` over the best network. Return that network if the route changed.
 
-        `working` are the networks on which the peer's heartbeats arrive. `large_packet_networks` are those among them
-        that pass the MTU probe.
+        `working` lists the networks on which the peer's heartbeats arrive. `large_packet_networks` is the subset that
+        also passes the MTU probe.
         """
         if self._routes is None or not fabric:
             return None

@@ -1,8 +1,7 @@
-"""Freeze resource groups while this node has no lease, and thaw them when it returns (design §4 rule 15).
+"""Freeze resource groups when this node's lease expires, and thaw them if it is renewed (design §4, rule 15).
 
-One cgroup contains the resource hosts (the processes that run the resource types' code) and the programs they start. It
-is frozen as a whole, so nothing in it runs without a lease. Then all virtual IPs are removed, systemd units are frozen,
-and the groups that do not allow freezing are killed.
+All resource hosts (the processes that run resources) and their programs share one cgroup, which is frozen first. Then
+the virtual IPs are removed, systemd units are frozen, and the groups that do not allow freezing are killed.
 
 Thawing too early is safe: a resource host that runs without a lease kills its resources.
 
@@ -92,8 +91,9 @@ class Freezer:
     def suspend(self, order: FreezeGroups, *, block_addresses: Callable[[], bool]) -> None:
         """Freeze the groups listed in `order`, and start killing all others.
 
-        If the deadline in `order` is missed, the kernel kills this process. `block_addresses` blocks all virtual IPs
-        with nftables and returns True on success. It is called after the freeze, because it can take 50 ms.
+        If this takes until after `order.by`, the kernel kills the calling process. The callback `block_addresses`
+        blocks all virtual IPs with nftables and returns True on success. It can take 50 ms, so it runs after the
+        freeze.
         """
         self._frozen_groups = {group: self._resources_of.get(group, ()) for group in order.groups}
         with syscalls.kill_deadline(order.by):
@@ -128,7 +128,7 @@ class Freezer:
         self._is_settled = False
 
     def check(self, now: float) -> None:
-        """Call `on_settled` once every resource is frozen or killed, and then keep verifying that none runs."""
+        """Call `on_settled` once every resource is frozen or killed. Later calls verify that none is running."""
         if not self.is_frozen or now < self._check_at:
             return
         self._check_at = now + (
@@ -165,7 +165,7 @@ class Freezer:
         self._frozen_groups = {group: own for group, own in self._frozen_groups.items() if resources.isdisjoint(own)}
 
     def _freeze(self, held: Handle, inside: set[int]) -> bool:
-        """Freeze a resource's process, cgroup or unit if necessary. Return False if it must be killed instead."""
+        """Make sure that a resource's process, cgroup or unit is frozen. Return False if it must be killed."""
         match held:
             case AddressHandle():
                 return True

@@ -1,7 +1,7 @@
-"""The state file with which the sentinel (the node's supervisor process) survives its re-exec (decision 0194).
+"""Save and load the state that the sentinel (the node's supervisor process) keeps across a re-exec.
 
-The file has only plain values and protocol messages, so that the next release can read it. See `next_program` for the
-re-exec. This module uses only the standard library.
+The file contains only plain values and protocol messages, so that the next release can read it (decision 0194).
+`next_program` performs the re-exec. This module uses only the standard library.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ class HandOverState:
 
 
 def remap_descriptors(state: HandOverState, numbers: Mapping[int, int], request: str, stand_in: int) -> HandOverState:
-    """Return a copy of the re-exec state with its file descriptors renumbered. Unmapped ones are dropped."""
+    """Return a copy of `state` with each file descriptor mapped through `numbers`. Drop unmapped descriptors."""
     return replace(
         state,
         heartbeat_sockets=tuple(

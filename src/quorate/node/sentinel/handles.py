@@ -1,8 +1,8 @@
-"""Track what this node's resources use, so that the sentinel (the node's supervisor process) can remove it all.
+"""Track the OS objects that resources use, so that the sentinel (the node's supervisor process) can remove them.
 
 A *handle* identifies one such object: a process, an IP address, a mount or a systemd unit. Each handle is written to a
-file before its object is created (design §2 and §4 rule 10). Processes are killed through pidfds, so a reused PID is
-never hit.
+file before its object is created (design §2; design §4, rule 10). Processes are killed through pidfds, which is safe
+against PID reuse.
 
 This module uses only the standard library.
 """
@@ -85,14 +85,14 @@ class HandleRegistry:
             self.same_boot = False
 
     def begin_incarnation(self, incarnation: str) -> None:
-        """Record the incarnation (the ID of this node's current cluster membership) that owns new entries."""
+        """Tag the registry with this node's new incarnation: the ID that the node gets each time it joins."""
         if incarnation != self.incarnation:
             self.incarnation = incarnation
             self._try_write()
 
     @contextlib.contextmanager
     def batch_writes(self) -> Iterator[None]:
-        """Defer writing the registry file until the block exits: hundreds of addresses can start together.
+        """Defer writing the registry file until the `with` block exits, so that many changes need only one write.
 
         Raises OSError if the file cannot be written.
         """
@@ -119,7 +119,7 @@ class HandleRegistry:
             self._try_write()
 
     def rename_host(self, host: str, new_name: str) -> None:
-        """Move the registry entries of the resource host (a worker process) named `host` to `new_name`."""
+        """Reassign all registry entries of the resource worker process `host` to the name `new_name`."""
         self.held = {handle: new_name if owner == host else owner for handle, owner in self.held.items()}
         self._try_write()
 
@@ -153,7 +153,7 @@ class HandleRegistry:
         return kernel.create_timerfd(AGENT_STOP_POLL_INTERVAL_S)
 
     def _try_write(self) -> None:
-        """Save the registry, and only log a failure: stale entries are harmless, but an exception stops the node."""
+        """Save the registry. Only log a failure, because an exception would stop the node."""
         try:
             self._write()
         except OSError as problem:
@@ -229,7 +229,7 @@ def terminate_handle(handle: Handle) -> int:
 
 
 def _terminate_unit(handle: UnitHandle) -> int:
-    """Kill a systemd unit. If a file lists units to stop with it, spawn a helper that has systemd stop them."""
+    """Kill a systemd unit, or spawn a helper for a clean stop if a file lists units to stop cleanly."""
     try:
         stop_list = stop_list_path(handle.unit).open("rb")
     except FileNotFoundError:

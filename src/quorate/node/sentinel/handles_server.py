@@ -213,7 +213,7 @@ class HandlesServer:
         self._on_all_ended(incarnation)
 
     def is_clear_of(self, host: str) -> bool:
-        """Return True if the dead worker process `host` has left no process or address. Retry terminating any left."""
+        """Return True if the dead worker process `host` has left no process or IP address. Clean up any leftovers."""
         self.on_host_exit(host)
         left = (held for held, owner in self.handles.held.items() if owner == host)
         return all(isinstance(held, OtherHandle) and not self.is_terminating for held in left)
@@ -226,7 +226,7 @@ class HandlesServer:
     def on_host_exit(self, host: str) -> None:
         """Terminate the processes and addresses that a dead resource host (a process that runs resources) has left.
 
-        Each stays registered until it is gone, so that it is never reported as stopped too early.
+        They stay registered until they are gone, so that no resource is reported as stopped too early.
         """
         if self._pending_descriptors:
             return

@@ -1,8 +1,7 @@
 """Decide whether the daemon hangs and must be killed (design §2).
 
-The daemon counts as hung if it reports no progress for too long. Up to `MAX_CPU_WAIT_S` of waiting for a CPU is not
-counted, because a restarted daemon would wait just as long. Independently of this module, `core.authority.lease` takes
-the coordinator (cluster leader) role from an unresponsive daemon sooner.
+The daemon counts as hung if it reports no progress for too long. Time spent waiting for a CPU extends the timeout by up
+to `MAX_CPU_WAIT_S`, because a restart would not help on an overloaded machine.
 
 Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
@@ -69,7 +68,7 @@ class HangDetector:
         return self._since + self._timeout_s + self._waited_s
 
     def detect_hang(self, now: float) -> float | None:
-        """Return the seconds since the daemon's last progress if it hangs, else None. Each hang is reported once."""
+        """If the daemon hangs, return the seconds since its last progress, once per hang. Otherwise return None."""
         if self._timeout_s is None or now - self._since < self._timeout_s + self._waited_s:
             return None
         self.stop_watching()

@@ -46,18 +46,15 @@ class HeartbeatExchange:
     ) -> Frame:
         """Build the datagram that carries a heartbeat to a node over a network.
 
-        `acknowledged_at` is the timestamp of a heartbeat from the peer to acknowledge, or 0.0 for none. The
-        acknowledgement is included only if the datagram echoes that same timestamp.
+        To piggyback an acknowledgement, pass the send time of the peer's heartbeat as `acknowledged_at`; otherwise pass
+        0.0. The acknowledgement is left out unless the datagram's header echoes the same send time.
         """
         envelope = self.sessions.envelope_for(node, network, now)
         acknowledges = 0.0 < acknowledged_at == envelope.echo_sent_at
         return self._frame(node, network, message, envelope, acknowledges=acknowledges, can_wait=can_wait, rests=rests)
 
     def large_frame(self, node: int, network: str, message: Heartbeat, now: float, *, rests: bool) -> Frame | None:
-        """Return a heartbeat padded to probe the path MTU, or None if no probe is due.
-
-        It needs no acknowledgement, because the regular heartbeat gets one.
-        """
+        """Return a heartbeat padded to probe the path MTU, or None if no probe is due."""
         if message.serial % HEARTBEATS_PER_MTU_PROBE:
             return None
         return self._frame(

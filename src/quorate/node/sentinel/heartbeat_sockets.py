@@ -1,11 +1,11 @@
 """The UDP sockets for heartbeats: one per network, bound to this node's address and to its interface.
 
-Outgoing datagrams are signed, and incoming ones that fail authentication are dropped. Without the interface binding,
-the kernel would accept heartbeats from any interface, including the client network. Loopback and tunnel interfaces are
-exempt, because their addresses are reached through other interfaces.
+Outgoing datagrams are signed, and incoming ones that fail authentication are dropped. Binding to the interface keeps
+out heartbeats that arrive over another network. Sockets on loopback and tunnel interfaces are bound to the address
+only.
 
-A machine that lacks its configured address, such as a cloned VM, sends from its actual address in the same subnet.
-Other nodes reply to that address too, which lets them tell a clone from the original.
+A cloned VM may lack the node's configured address. It then sends from its actual address in the same subnet. The other
+nodes reply to both addresses, and so can detect the clone.
 
 Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
@@ -241,7 +241,7 @@ class HeartbeatSockets:
         return None
 
     def _remember_sender(self, network: str, frame: frames.Frame, source: str) -> None:
-        """Record a source address that differs from the peer's configured one, so that `send` also replies there."""
+        """Remember a peer's source address if it is not the configured one, so that replies go to both."""
         node = frame.message.sender.node
         if source != self._peers.get(node, {}).get(network):
             self._unrecorded_senders[node, network] = frame.envelope.session, source
@@ -302,8 +302,8 @@ def _device(own: LocalAddress | None, address: str) -> tuple[str, int]:
 class AddressAnnouncer:
     """Sends gratuitous ARP or NDP for this node's addresses on networks where no heartbeats arrive.
 
-    A clone of this machine may be receiving the traffic for these addresses. An announcement brings it back.
-    `core.network.address_announcements` decides when to announce.
+    A clone of this machine may have taken over these addresses in the peers' ARP caches. An announcement corrects the
+    caches. `core.network.address_announcements` decides when to announce.
     """
 
     def __init__(self, exchange: HeartbeatExchange) -> None:

@@ -64,7 +64,7 @@ class ReceivedFrame(NamedTuple):
 class HeartbeatLoopState:
     """The heartbeat and lease state that the node's supervisor process keeps across a re-exec (decision 0194).
 
-    It includes each peer's last datagrams, which the new program replays to learn which peers are alive.
+    After the re-exec, the process replays the datagrams in `heard` to learn which peers are alive.
     """
 
     lease: LeaseState
@@ -201,7 +201,7 @@ class SentinelLoop:
         return working, self.exchange.large_packet_networks(node, working)
 
     def set_member_log(self, log: RaftLogPosition | None, now: float, *, in_use: bool, led: bool) -> None:
-        """Set the etcd log position that heartbeats carry. Send heartbeats now if the etcd member's state changed."""
+        """Set the Raft log position to announce in heartbeats. Send them now if the etcd member's state changed."""
         new = (log is None) != (self.log is None) or (in_use, led) != (self.log_in_use, self.log_led)
         self.log, self.log_in_use, self.log_led = log, in_use, led
         if new:
@@ -264,7 +264,7 @@ class SentinelLoop:
             self._report(now)
 
     def _throttle_heartbeats(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
-        """Pause heartbeats to a healthy peer for N intervals (N peers), to keep the total traffic constant."""
+        """Pause heartbeats to a healthy peer. The pause grows with the cluster size, which limits the traffic."""
         node, paths = heartbeat.sender.node, self.exchange.paths
         if self.resting.record_heartbeat(heartbeat, network, self.peers[node], now) and paths.carry_large_packets(node):
             intervals = len(self.peers) + (2 if node < self.node else 0)  # only one of the two has to initiate
@@ -306,7 +306,7 @@ class SentinelLoop:
         self._send_heartbeats(now)
 
     def on_order(self, order: Order, now: float) -> None:
-        """Apply the daemon's `Order` (this node's role and the cluster membership), and queue a status report."""
+        """Apply the node role and cluster membership that the daemon has sent, and queue a status report."""
         asked, up = self.lease.order.admitting, self.lease.order.up
         self._outputs += self.lease.apply_order(order, now)
         self.links.watch(self.lease.order.watched, now)
@@ -328,7 +328,7 @@ class SentinelLoop:
             self._report(now)
 
     def on_progress(self, now: float) -> None:
-        """Record that the daemon is alive, and queue a status report if the last one is a heartbeat interval old."""
+        """Record that the daemon is alive. Queue a status report for it, at most once per heartbeat interval."""
         self._daemon_progress_at = now
         self.lease.record_progress(now)
         if now - self._reported_at >= self._quickest_s:
@@ -399,7 +399,7 @@ class SentinelLoop:
         return due_at if self._reported_at < due_at else self._reported_at + self._quickest_s
 
     def take_outputs(self) -> list[Output]:
-        """Return and clear the queued outputs: datagrams to send, reports for the daemon, and effects."""
+        """Return and clear the queued datagrams, daemon reports, and commands such as freezing the resources."""
         outputs, self._outputs = self._outputs, []
         return outputs
 
@@ -415,7 +415,7 @@ class SentinelLoop:
         self._send_to([node for node in nodes if not (due_only and node in self.resting)], now, is_regular=due_only)
 
     def _health_indicators(self, now: float) -> set[object]:
-        """Return a set of things that currently work, such as peers and networks. A lost element signals a fault."""
+        """Return the peers and networks that work now, and the lease phase. A shrinking set indicates a fault."""
         coordinator = self.lease.order.coordinator
         newest = self._newest.get(coordinator)
         _, whole_networks = self.networks_to(coordinator, now)
@@ -492,7 +492,7 @@ class SentinelLoop:
         )
 
     def report_now(self, now: float) -> None:
-        """Queue a status report for a newly connected daemon, including the previous daemon's last `Order` message."""
+        """Queue a status report for a newly connected daemon, including the last `Order` that any daemon sent."""
         self._report(now, with_order=True)
 
 

@@ -39,8 +39,8 @@ DONE_MESSAGE: Final = b"done"
 class SentinelReexec:
     """Re-executes the sentinel (the node's supervisor process) with a new release when the daemon requests it.
 
-    `options` are the settings of node.toml. `state` returns the sentinel's state, or None if it cannot be saved now.
-    `respond` sends a message to the daemon. `stand_in` is called in the fork that substitutes for the sentinel.
+    `options` are the settings of node.toml. `state()` returns the sentinel's state, or None if it cannot be saved now.
+    `respond` replies to the daemon. `stand_in()` runs in the forked child that does the sentinel's work meanwhile.
     """
 
     def __init__(
@@ -92,7 +92,7 @@ class SentinelReexec:
             )
 
     def _execute(self, pending: channel.ReplaceProgram) -> socket.socket | None:
-        """Fork, then exec in the parent. The child returns a socket to the parent; a failed exec returns None."""
+        """Fork, then exec in the parent. In the child, return a socket to the parent. Return None on failure."""
         log(f"the sentinel replaces its program by {pending.python}")
         own, of_next = socket.socketpair()
         was_executed, executes = os.pipe()  # exec closes the write end, which tells the stand-in to start

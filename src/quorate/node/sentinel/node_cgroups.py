@@ -1,12 +1,12 @@
 """Split a node's processes into cgroups, so that resources can be frozen and cannot starve the cluster software.
 
-There are three: one for Quorate's core processes and etcd, one for resources, and one for tools such as the console.
-Their parent is the cgroup in which the node was started, which must be delegated (systemd: `Delegate=yes`).
+One cgroup is for Quorate's core processes and etcd, one for resources, and one for tools such as the web console. All
+three are created below the cgroup in which the node starts, which must be delegated (systemd: `Delegate=yes`).
 
-CPU time is shared by cgroup weight, which needs the cgroup v2 `cpu` controller. Nice values would not do: they apply
-per thread, so a program with hundreds of busy threads would outweigh the daemon.
+The cgroups share CPU time by weight, which needs the cgroup v2 `cpu` controller. Nice values apply per thread, so they
+could not protect the daemon from a program with hundreds of busy threads.
 
-The resources' cgroup has processes only in its children. Otherwise the kernel would not allow per-program limits.
+Resource processes run only in sub-cgroups, because cgroup v2 otherwise does not allow per-program limits.
 
 Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
@@ -99,7 +99,7 @@ def create_node_cgroups() -> NodeCgroups:
 
 
 def join_cgroup(group: Path, process: int = 0) -> None:
-    """Move a process (by default this one) into the cgroup `group`. Do nothing if that no longer exists."""
+    """Move a process (by default this one) into the cgroup `group`. Do nothing if the cgroup no longer exists."""
     with contextlib.suppress(OSError):
         (group / "cgroup.procs").write_text(str(process))
 

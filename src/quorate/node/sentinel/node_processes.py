@@ -156,7 +156,7 @@ class ProcessSupervisor:
     # ---------------------------------------------------------------- upgrades
 
     def become_stand_in(self) -> None:
-        """Stop reaping and restarting processes. Call this in the fork that stands in for its parent in a re-exec."""
+        """Stop reaping and restarting child processes. Call this in the temporary fork made for a re-exec."""
         self.is_stand_in = True
         for child in self.children.table.values():
             if child.pidfd >= 0:
@@ -169,9 +169,9 @@ class ProcessSupervisor:
         self._upgrade = upgrade
 
     def replace_daemon(self, now: float) -> None:
-        """Start this release's daemon. The previous daemon works until the new one has connected.
+        """Start the daemon of the new release. The previous daemon keeps working until the new one has connected.
 
-        Until then the new daemon has normal priority, so that its start does not delay the resources' programs.
+        Until then, the new daemon runs at normal priority, so that its startup does not take CPU time from resources.
         """
         if DAEMON_PROCESS_NAME in self.children.running():
             self.children.rename(DAEMON_PROCESS_NAME, OLD_DAEMON_PROCESS_NAME, DAEMON_ARGV).replaced = True
@@ -187,9 +187,9 @@ class ProcessSupervisor:
         self.report()
 
     def _replace_hosts(self, now: float) -> None:
-        """Start a resource host (a process that runs resources) of the new release, and rename the old ones.
+        """Start a resource host (a process that runs resources) of the new release, and rename the old hosts.
 
-        The old hosts keep their resources. The daemon stops each of them once it runs no resource.
+        The old hosts keep running their resources. The daemon stops an old host once its last resource has stopped.
         """
         directory = self._file_paths.hosts
         for child, pid in self.children.running().items():
@@ -227,8 +227,8 @@ class ProcessSupervisor:
     def _may_start(self, name: str) -> bool:
         """Return True if the process `name` may start now.
 
-        A resource host (a process that runs resources) must wait until its predecessor's programs and addresses are
-        gone. The daemon assumes that the resources of a dead host have stopped.
+        A resource host (a process that runs resources) may restart only once its old programs and IP addresses are
+        gone. The daemon relies on this when it treats a dead host's resources as stopped.
         """
         if self.is_stand_in:
             return False

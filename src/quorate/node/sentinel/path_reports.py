@@ -33,7 +33,7 @@ class PathReporter:
         self._report_at = 0.0
 
     def due_report(self, links: PeerMonitor, now: float) -> channel.Paths | None:
-        """Return the state of all network paths to peers if a report to the daemon is due, else None."""
+        """Return the states of all network paths to peers, or None if no report to the daemon is due."""
         paths = self._exchange.paths
         paths.detect_lost_paths(now)
         lost = paths.lost_paths()

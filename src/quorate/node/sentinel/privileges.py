@@ -1,9 +1,9 @@
 """Drop the privileges that a node's child process does not need, between fork and exec (decision 0152).
 
-If the kernel refuses, as in some containers, the child keeps the privilege and logs that. Only the console then fails.
+If the kernel refuses, as in some containers, the child logs that and runs anyway. Only the web console fails instead.
 
-etcd also gets a mount namespace with a nearly empty root, so that it never keeps a resource's file system busy. Uses
-only the standard library, because the sentinel (the node's supervisor process) imports this module.
+etcd also gets its own, nearly empty mount namespace, so that it never blocks the unmount of a resource's file system.
+Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class PrivilegeDropper:
             log(f"process {child.name} has more rights than it needs: {'; '.join(refused)}")
 
     def _confine_console(self) -> None:
-        """Limit the web console's memory and drop root. Raises OSError, so that the console never runs unconfined."""
+        """Limit the web console's memory and drop root. Raises OSError on failure, so it never runs unconfined."""
         user_id, group_id = console_ids()
         limit = min(
             one for one in (CONSOLE_MEMORY_LIMIT_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0

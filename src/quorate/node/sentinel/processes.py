@@ -220,9 +220,9 @@ class ChildProcessTable:
         self._on_exit(child, status)
 
     def find_hung(self, now: float) -> list[str]:
-        """Return the children that have been stopped by a signal, or told to exit, for at least `HANG_TIMEOUT_S`.
+        """Return the children that have been suspended (SIGSTOP), or have ignored a request to exit, for too long.
 
-        The time counts from the first call that found the child in this state.
+        The limit is `HANG_TIMEOUT_S`, counted from the first call that found the child in that state.
         """
         still = [
             item for item in self.running().items() if self.table[item[0]].stopping or process_state(item[1]) == "T"

@@ -444,9 +444,9 @@ class Sentinel:
     # ---------------------------------------------------------------- lease expiry
 
     def _limit_suspension(self) -> None:
-        """Decide whether an expired lease may freeze groups instead of killing them.
+        """Decide whether groups are frozen or killed when the lease expires.
 
-        The temporary fork during a re-exec must not freeze groups: if it died, the kernel would not kill them.
+        The temporary fork made for a re-exec always kills them: if that fork died, frozen groups would be left behind.
         """
         known = self._settings.get(SuspendLimits)
         if (

@@ -1,9 +1,9 @@
 """Arm the watchdog when the node joins the cluster, feed it while the node is safe, and disarm it on shutdown.
 
-The node is safe if its lease is valid, or if all its resources are frozen or terminated. Otherwise, or if the sentinel
-(the node's supervisor process) hangs, the watchdog resets the machine (design §4 rule 7, decision 0066).
+The node is safe if its lease is valid, or if all its resources are frozen or terminated. Otherwise the watchdog resets
+the machine, as it does if the sentinel (the node's supervisor process) hangs. See design §4, rule 7, and decision 0066.
 
-The cluster does not admit a node that keeps being reset, so arming only after the join prevents a reboot loop.
+Arming only after the join prevents a reboot loop, because the cluster does not admit a node that keeps being reset.
 
 If the sentinel is killed, the watchdog stays armed. The next sentinel terminates all leftover resources, and then
 disarms the watchdog. This module uses only the standard library.
@@ -38,9 +38,9 @@ class WatchdogFeeder:
         self._fed_at = 0.0
 
     def take_over(self) -> None:
-        """Disarm the watchdog if the node's previous run left it armed. After a reboot, only log a possible reset.
+        """Disarm the watchdog if the node's previous run left it armed.
 
-        Call this only after all resources from the previous run are terminated.
+        Call this only after that run's resources are terminated. If the machine has rebooted since, only log a message.
         """
         try:
             left = json.loads(self._marker.read_text())

@@ -1,1 +1,1 @@
-"""The pre-upgrade check, `trial_start`. Other releases run it by its module path, so do not rename this package."""
+"""Contains the pre-upgrade check `trial_start`. Do not rename this package: other releases run the check by name."""

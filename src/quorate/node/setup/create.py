@@ -130,7 +130,7 @@ def _first_user() -> UserCertificate:
 def _save_administrator(
     ca: str, administrator: pki.CertificateAndKey, cluster: str, node: NodeSpec
 ) -> tuple[Problem, ...]:
-    """Save the first administrator's certificate and key as a client context, for remote administration."""
+    """Save the first administrator's certificate and key in the CLI's configuration, for remote access."""
     profile = ClientContext(
         cluster=cluster,
         servers=(node.public_key,),
@@ -269,10 +269,9 @@ def _fabric_prefix(
 
 
 def cluster_ip_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> dict[str, bytes]:
-    """Build the store records, by key, of the built-in group that holds the cluster's virtual IP `address`.
+    """Return the etcd keys and values that define the built-in group for the cluster's virtual IP `address`.
 
-    etcd is not running yet, so they are saved in replica.json until the daemon first forms the cluster. May raise
-    Refused.
+    May raise Refused. etcd is not running yet, so the caller saves the result in a file for the daemon's first start.
     """
     if problems := check_property_value(CLUSTER_ADDRESS_PROPERTY, address, "address"):
         raise Refused(problems)

@@ -1,13 +1,13 @@
 """Force quorum: make one node's data the cluster's data after all other voters are lost (behaviours 02 §8.9).
 
-The node must be stopped. Its etcd member is started together with empty *temporary members*, which use the identities
-and addresses of lost members. The empty members vote for the local one, which becomes leader with its whole log. Then
-every lost voter is permanently removed. A lost node that returns archives its data and rejoins.
+The node must be stopped. This module starts the local etcd member, and empty *temporary members* that impersonate the
+lost ones. The temporary members elect the local member, which keeps its whole Raft log. Then every lost voter is
+permanently removed. A lost node that returns archives its data and rejoins.
 
 etcd's `--force-new-cluster` is not used, because it drops log entries that are not known to be committed. In tests, it
 lost the last acknowledged write in 8 of 8 runs.
 
-A node that is no longer a voter cannot be elected. It gets a new member with a copy of its data file (decision 0279).
+If this node is no longer a voter, a new etcd member is built from a copy of its old data file instead (decision 0279).
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ def _prepare_start(file_paths: FilePaths, plan: ForceQuorumPlan, view: ClusterVi
 
 
 async def _claim_witness_record(file_paths: FilePaths, plan: ForceQuorumPlan, report: ProgressCallback) -> None:
-    """Make the file or object-store witness name this node, so that a lost node cannot start alone."""
+    """Record this node as the winner on the tie-breaker witness, so that a lost node cannot start alone."""
     spec = plan.saved_cluster.quorum
     kind = light_witness_kind(spec)
     assert kind is not None
@@ -224,7 +224,7 @@ async def _run_members(
 async def _run_new_member(
     file_paths: FilePaths, plan: ForceQuorumPlan, directory: Path, etcd: str
 ) -> AsyncIterator[_MemberProcesses]:
-    """Run a new one-member etcd cluster on a copy of `plan.seed`. On success, it replaces the local member's data."""
+    """Run a new one-member etcd cluster on a copy of `plan.seed`. On success, keep the copy as the local data."""
     assert plan.seed is not None
     own, data_dir = plan.local_node, file_paths.store / member_name(plan.local_node.node)
     draft = data_dir.with_name(f"{data_dir.name}.forcing")
@@ -314,8 +314,8 @@ async def _remove_other_members(etcd_client: EtcdClient, plan: ForceQuorumPlan, 
 async def _record_result(etcd_client: EtcdClient, plan: ForceQuorumPlan, *, author: str, at: str) -> ClusterView:
     """Record the forced quorum in etcd, and return the new cluster state.
 
-    The lost nodes are marked down, as the administrator has confirmed. The coordinator's epoch (its election term) is
-    raised above any that the lost nodes can have seen.
+    This marks the lost nodes as down. It also raises the epoch (the election term of the cluster's coordinator) above
+    any value that the lost nodes can have seen.
     """
     at_s = datetime.fromisoformat(at).timestamp()
     etcd = EtcdStore(etcd_client, generation=plan.identity.store_generation)

@@ -102,7 +102,7 @@ def build_force_quorum_plan(file_paths: FilePaths, without: tuple[str, ...]) -> 
 
 
 def _find_seed_directory(data: Path, own: NodeSpec) -> Path | None:
-    """Return the data directory from which to build a new etcd member, or None if the existing one can be used."""
+    """Return the old data directory from which to build a new etcd member, or None if no new member is needed."""
     if own.votes or not own.weight:
         return data if has_mismatched_wal(data) else None
     directories = [*archived_etcd_data_dirs(data), *(() if learner_marker_path(data).exists() else (data,))]

@@ -41,7 +41,7 @@ MOVE_STARTED_MARKER_FILE: Final = "moving"
 
 
 class NodeInstallation(LocalValue):
-    """The content of all files of a new node. `pki` maps the file names of `adapters.pki` to their content."""
+    """The content of all files of a new node. `pki` maps each key or certificate file's name to its content."""
 
     identity: Identity
     saved_cluster: SavedCluster
@@ -99,7 +99,7 @@ def address_problems(networks: Mapping[str, str]) -> list[Problem]:
 
 
 def resolve_ports(file_paths: FilePaths, given: Mapping[str, int]) -> tuple[dict[str, int], list[Problem]]:
-    """Return the ports of this node by the names of their settings, and all problems.
+    """Return this node's port numbers, keyed by setting name, and a list of validation problems.
 
     A port that is missing in `given` is taken from an existing node.toml, or else from the defaults.
     """
@@ -172,7 +172,7 @@ def _move_identity(staged: Path, file_paths: FilePaths) -> None:
 
 
 def staging_directory(file_paths: FilePaths) -> Path:
-    """Return the directory in which a new node's files are staged, on the same file system as the state."""
+    """Return the directory in which a new node's files are staged. It is inside the state directory."""
     return file_paths.state / ".installing"
 
 

@@ -1,7 +1,7 @@
 """Join an existing cluster with a single-use token (`node join`).
 
-This machine saves its new private key until the cluster has responded. If the response is lost, the user can repeat the
-command: the cluster (`control.nodes.join`) recognizes the key and assigns the same node number again.
+This machine saves its new private key before it sends the request. If the response is lost, the user can repeat the
+command: the cluster recognizes the key and assigns the same node number again.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Make this machine a witness host of a cluster, with a single-use token (`witness join`).
 
-`control.nodes.join_witness` checks the request in the cluster. This machine keeps its new key in a separate directory
-until the cluster has responded, so that the user can repeat the command.
+This machine saves its new private key before it sends the request, so that the user can retry if the response is lost.
+On the cluster's side, `control.nodes.join_witness` handles the request.
 """
 
 from __future__ import annotations

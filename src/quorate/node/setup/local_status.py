@@ -21,7 +21,7 @@ from quorate.node.hardening import is_locked
 
 
 class MachineState(enum.IntEnum):
-    """Whether a machine is installed, configured and running as a node. The numbers match Windows clustering."""
+    """Whether a machine is installed, configured and running as a node. Uses Windows Failover Clustering's codes."""
 
     NOT_INSTALLED = 0
     NOT_CONFIGURED = 1

@@ -1,7 +1,7 @@
 """Record the downtime of groups in etcd (decision 0188).
 
-Every node tracks outages, but only the coordinator (the cluster's elected leader) writes them. As the only writer, it
-caches the records, and reads them again only after a failed write.
+Every node tracks outages, but only the coordinator (the cluster's elected leader) writes them to etcd. The coordinator
+caches the records, and rereads them only after a failed write.
 """
 
 from __future__ import annotations

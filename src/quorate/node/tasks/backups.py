@@ -2,11 +2,11 @@
 
 `core.housekeeping.backup_schedule` decides when a backup is due, and `control.backup` decides what it contains.
 
-The backup file is written first, so a recorded backup is always complete. The result is then recorded in etcd by
-compare-and-swap, so that a former coordinator cannot overwrite it.
+The task writes the backup file first, and then records the result in etcd. So a recorded backup is always complete. A
+compare-and-swap keeps a former coordinator from overwriting the result.
 
-If etcd is full, the result is kept in memory and its write is retried. Otherwise every check would take a new backup,
-and these would push out all older ones.
+If etcd is full, the task keeps the result in memory and retries the write. Otherwise it would take a new backup at
+every check, and the retention limit would delete all older backups.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ DISK_TIMEOUT_S: Final = 60.0
 class BackupTask:
     """Takes the cluster's scheduled backups while this node is the coordinator.
 
-    `take` creates a backup's archive, and may raise any Exception.
+    The callback `take` creates the backup archive, and may raise any Exception.
     """
 
     def __init__(self, context: NodeContext, take: Callable[[], Awaitable[BackupArchive]]) -> None:

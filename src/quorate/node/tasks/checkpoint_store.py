@@ -1,7 +1,7 @@
 """Store checkpoints (copies of a resource's files that follow it on failover) in etcd (decision 0076).
 
-Small content is written in one transaction. Larger content is written in chunks to the unused one of two slots, and the
-record that names the valid slot is written last. So a reader always gets one complete version.
+Each checkpoint is double-buffered. New content is written in chunks to the inactive slot, and the last transaction
+makes that slot the active one. So a reader always gets one complete version.
 
 A write fails if this node has left the cluster or lost the resource's group, or if the resource was changed or deleted.
 """
@@ -58,7 +58,7 @@ async def read_stored_checkpoint(store: Store, resource: str, checkpoint_id: str
 
 
 def group_ownership_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ...] | None:
-    """Return etcd transaction guards that hold only while `node` owns the resource's group, or None if it does not."""
+    """Return etcd transaction guards that hold while `node` owns the resource's group. None if it is not the owner."""
     spec = view.resources.get(resource)
     assignment = view.assignments.get(spec.record.group) if spec is not None else None
     member = view.authority.up().get(node)

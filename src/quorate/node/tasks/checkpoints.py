@@ -1,13 +1,12 @@
-"""Save and restore checkpoints: copies in etcd of a resource's files, which follow it on failover (decision 0076).
+"""Save and restore checkpoints: copies of a resource's files in etcd, for use after a failover (decision 0076).
 
 `CheckpointTask` runs on the node that owns the resource:
 
-- While the resource is online, its files are checked every `CHECK_INTERVAL_S`, and saved if they have changed.
-- Before the resource starts, its files are restored. The group counts as starting meanwhile. The start command is then
-  sent only if this node still has the group and its lease. On a restart on the same node, local files with unsaved
-  changes are kept.
-- After the resource has stopped, its files are saved once more. The stop is reported only after that save, or after
-  `FINAL_SAVE_TIMEOUT_S`, so that no other node starts the resource too early.
+- While the resource is online, the task checks its files every `CHECK_INTERVAL_S`, and saves any changes.
+- Before the resource starts, the task restores its files. The start proceeds only if this node still owns the group and
+  has a lease. After a restart on the same node, local files with unsaved changes are kept.
+- After the resource has stopped, the task saves its files once more. The node reports the stop only after that save, or
+  after `FINAL_SAVE_TIMEOUT_S`, so that no other node starts the resource too early.
 
 Files are read and written in threads. A hung disk affects only the resources with checkpoints on it.
 """
@@ -63,8 +62,8 @@ class _WatchedTree(MutableState):
 class CheckpointTask:
     """Saves the checkpoint files of this node's resources to etcd, and restores them before a resource starts.
 
-    `online` returns the resources that are online here. `is_command_valid` returns True if a start command may still be
-    sent. `send_command` sends a start command. `on_not_sent` is told when one was dropped, and why.
+    `online()` returns the resources that are online here. After a restore, `send_command` sends the start command if
+    `is_command_valid` still allows that. If the command is not sent, `on_not_sent` is called with the reason.
     """
 
     def __init__(

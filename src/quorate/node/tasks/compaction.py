@@ -3,8 +3,8 @@
 The coordinator (the elected leader node) compacts history older than `HISTORY_RETENTION_S`. A node whose watch was
 interrupted for longer must read all keys again.
 
-Each node defragments its own etcd member, which does not respond meanwhile. So the nodes take turns, one per minute,
-and etcd's leader is skipped. If etcd is out of space, all nodes defragment immediately.
+Each node defragments its own etcd member. A member is unresponsive during defragmentation, so the nodes take turns, one
+per minute, and skip etcd's leader. If etcd is out of space, all nodes defragment immediately.
 """
 
 from __future__ import annotations
@@ -57,18 +57,18 @@ class RevisionHistory:
 
 
 def needs_defragmentation(status: StatusResponse, *, full: bool = False) -> bool:
-    """Return True if more than half of a large etcd data file is unused.
+    """Return True if etcd's data file has over `DEFRAG_THRESHOLD_BYTES` of unused space and is over half unused.
 
-    If the store is full, `DEFRAG_THRESHOLD_BYTES` of unused space is enough.
+    If etcd has reached its quota (`full`), only the first condition applies.
     """
     waste = status.dbSize - status.dbSizeInUse
     return waste > DEFRAG_THRESHOLD_BYTES and (full or 2 * waste > status.dbSize)
 
 
 def corruption_problem(name: str) -> Problem:
-    """Build the error for the corrupt etcd member `name`.
+    """Return the error that reports the etcd member `name` as corrupt.
 
-    The quorum resource's member gets a different error: no node can rebuild it, so an operator must reconfigure it.
+    The member on the quorum storage gets a different error, because only an operator can replace that member.
     """
     if name == QUORUM_MEMBER_NAME:
         return error("quorum_member_corrupt")

@@ -1,8 +1,8 @@
 """Record which resource uses which disk, so that no disk is mounted by two resources (decision 0219).
 
-A resource claims the UUIDs of its disks before each start. A stop does not release them, because a resource shown as
-offline may still be writing on an unreachable node. Only a new claim or the resource's deletion does. All claims share
-one etcd key, so two concurrent starts cannot both get a disk.
+A resource claims the UUIDs of its disks before each start. The claim lasts until the resource claims other disks or is
+deleted. It outlasts a stop, because a resource shown as offline may still be writing on an unreachable node. All claims
+share one etcd key, so two concurrent starts cannot both get a disk.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ RETRY_INTERVAL_S: Final = 0.05
 
 
 class DiskClaims(Value, frozen=True, kw_only=True):
-    """The id of the resource that uses each disk, by the UUID of the disk."""
+    """Maps the UUID of each claimed disk to the ID of the resource that uses the disk."""
 
     users: dict[str, str] = {}
 
 
 async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, str]) -> ProgramAnswer:
-    """Reserve `disks` (device to UUID) for a resource, replacing its previous reservations.
+    """Claim disks for a resource, replacing its previous claims. `disks` maps device paths to UUIDs.
 
     Return an error response if a disk is already in use, or if this node no longer owns the resource's group. Raises
     StoreError and CorruptData.

@@ -35,9 +35,9 @@ DISK_TIMEOUT_S: Final = 2.0
 def find_nearly_full_disks(
     directories: Iterable[Path], warned: Collection[str] = (), enough_bytes: int = SUFFICIENT_FREE_BYTES
 ) -> tuple[NearlyFullDisk, ...]:
-    """Return the nearly full file systems that contain `directories`, each named by the first such directory.
+    """Return the nearly full file systems among those that contain `directories`, each one only once.
 
-    Directories in `warned` already have a warning, and get a lower threshold. Usage is computed as by df(1).
+    `warned` lists the directories with an active warning, which get a lower threshold (hysteresis).
     """
     found, seen = [], set[int]()
     for directory in directories:
@@ -56,14 +56,14 @@ def find_nearly_full_disks(
 
 
 def _percent(used: int, free: int, enough: int) -> int:
-    """Return the percentage used, or 0 if `free` is at least `enough`, or if nothing is used (btrfs inodes)."""
+    """Return the percentage used. Return 0 if nothing is used, or if `free` is at least `enough`."""
     return math.ceil(100 * used / (used + free)) if used and free < enough else 0
 
 
 def data_directories(specs: Iterable[ResourceSpec], types: TypeCatalogue) -> dict[Path, str]:
-    """Return the data directories of resources, each with its resource's name.
+    """Map each data directory of the given resources to the name of its resource.
 
-    Network file systems are skipped: a call that waits for the server would block their unmount.
+    Network file systems are skipped, because a hung `statvfs` call would block their unmount.
     """
     found = {}
     for spec in specs:
@@ -76,9 +76,9 @@ def data_directories(specs: Iterable[ResourceSpec], types: TypeCatalogue) -> dic
 
 
 class DiskSpaceTask:
-    """Monitors the disks with this node's store, state, logs and sockets, and those with its resources' data.
+    """Monitors the free space on the disks that hold this node's own files and its resources' data.
 
-    `types` returns the resource types. It is called only if the node has resources.
+    `types()` returns the resource types. It is called only if the node has resources.
     """
 
     def __init__(self, context: NodeContext, types: Callable[[], TypeCatalogue]) -> None:

@@ -1,8 +1,8 @@
 """Run failover drills, which test the cluster with a deliberate failure (decision 0189).
 
 The coordinator (the elected leader node) checks that a drill is safe, starts it, and records the result. The drill's
-state is in etcd, so a new coordinator can resume it. The target node records the failure as injected before it injects
-it, so that this never happens twice.
+state is in etcd, so a new coordinator can resume the drill. The target node writes a marker to etcd before it injects
+the failure, so that no failure is injected twice.
 """
 
 from __future__ import annotations
@@ -114,7 +114,7 @@ class DrillTask:
             log.info("drill", detail=f"drill {drill.id} has ended: {ending.state} {ending.why}".strip())
 
     async def _write(self, known: Versioned[Drill] | None, drill: Drill, intent: NodeIntent | None = None) -> bool:
-        """Write a drill's record, and optionally its node's desired state. Return False on a write conflict."""
+        """Write a drill's record to etcd, with the target node's desired state if given. Return False on conflict."""
         coordinator = self._view.authority.coordinator
         if coordinator is None:
             return False

@@ -1,10 +1,10 @@
 """Power off unresponsive nodes with fence agents, and record that they are off (decision 0061).
 
-`core.fencing` decides which nodes to fence. An unresponsive node is declared down when fencing succeeds or when its
-lease has certainly expired, whichever comes first (`core.authority.failure_detection`, rule 7).
+`core.fencing` decides which nodes to fence. The cluster declares an unresponsive node down as soon as fencing succeeds
+or the node's lease has certainly expired (`core.authority.failure_detection`).
 
-Before each call of a fence agent, the node's state is read from etcd again, so a node that came back is left alone. If
-etcd cannot be read, no node is fenced.
+Before each call of a fence agent, this module rereads the node's state from etcd, so that a recovered node is not
+fenced. If etcd cannot be read, no node is fenced.
 """
 
 from __future__ import annotations
@@ -150,7 +150,7 @@ class FencingTask:
     async def _must_still_be_fenced(self, target: FenceTarget) -> bool:
         """Return True if etcd confirms that the target node must still be fenced.
 
-        The cache is not used: after a stall, it could still list a node as suspected that came back long ago.
+        This bypasses the cache, which after a stall could still show a recovered node as unresponsive.
         """
         key = keys.member_key(target.node)
         try:

@@ -1,7 +1,7 @@
 """Serve the key-value data that supervised programs, resource types and OCF agents keep in etcd.
 
-A write succeeds only while this node is a cluster member and owns the group, however late the write arrives. The one
-exception is an OCF agent that runs a standby: it can write its own node's attributes without owning the group.
+etcd accepts a write only while this node is a cluster member and owns the resource's group. As an exception, the OCF
+agent of a standby instance can write its own node's attributes without owning the group.
 
 Programs, resource types and agents have separate size and rate limits.
 """
@@ -61,7 +61,7 @@ class _RateLimiter(MutableState):
     due_s: float = 0.0
 
     def allows(self, size_bytes: int, now_s: float) -> bool:
-        """Return True, and charge the write to the rate limit, if the limit allows it now."""
+        """If the rate limit allows a write of `size_bytes` now, count the write and return True."""
         if self.due_s > now_s:
             return False
         self.due_s = (
@@ -127,7 +127,7 @@ class GroupKeyValueHandler:
     ) -> ProgramAnswer:
         """Handle an OCF agent's request for a node attribute. May raise StoreError and CorruptData.
 
-        With `is_standby`, the agent runs a standby, and can change only this node's attributes.
+        If `is_standby` is True, the agent manages a standby instance and can change only this node's attributes.
         """
         view = self._context.view
         if not request.from_root:

@@ -1,8 +1,8 @@
-"""Track incidents (failures and the recovery from them) and planned moves, and record them in etcd (promise 5).
+"""Track incidents (failures and the recovery from them) and planned moves, and record them in etcd.
 
-Every node tracks them with `core.incidents` and derives the same IDs, but only the coordinator (the elected leader
-node) writes them. So if the coordinator fails, its successor can still record an incident. No incident is recorded
-twice, because the write fails if its key exists.
+Every node tracks incidents with `core.incidents`, but only the coordinator (the elected leader node) writes them to
+etcd. So if the coordinator fails, its successor can still record an incident. All nodes derive the same ID for an
+incident, so none is recorded twice.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class IncidentTask:
             self._has_work.set()
 
     async def run(self) -> None:
-        """Record finished incidents and moves, and check once a second while any is in progress."""
+        """Record finished incidents and moves in etcd. Poll once a second while any is still in progress."""
         while True:
             await self._has_work.wait()
             try:

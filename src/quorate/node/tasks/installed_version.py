@@ -1,7 +1,7 @@
 """Report that the installed version of Quorate differs from the one that this node runs.
 
-The Debian package puts each version in its own directory, and the `current` symlink beside them names the last one
-installed. A package upgrade restarts no node, so the cluster's status says which nodes must be restarted.
+The Debian package installs each version in its own directory, and points the `current` symlink at the latest install. A
+package upgrade does not restart the node, so the cluster status lists the nodes that need a restart.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ CHECK_INTERVAL_S: Final = 5.0
 
 
 def installed_version(running: Path) -> str:
-    """Return the installed Quorate version if it differs from the running one, which is in the directory `running`.
+    """Return the installed Quorate version, or "" if it is the running version or there is no package.
 
-    Return "" if they are the same, or if Quorate was not installed from its package.
+    `running` is the installation directory of the running version.
     """
     try:
         version = (running.parent / "current").readlink().name

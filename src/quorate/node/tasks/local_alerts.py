@@ -1,7 +1,7 @@
 """Send an alert directly from this node if the cluster cannot record alerts (decision 0275).
 
-`core.alerts.local_alerts` decides when. A failed disk may be the cause, so sending uses only data in memory. Files are
-read and written separately, with a short timeout.
+`core.alerts.local_alerts` decides when to send. The outage may be due to a failed disk, so sending uses only data in
+memory. All file I/O happens outside the sending path, with a short timeout.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ class LocalAlertTask:
                 self._sending[receiver.name] = deliveries.create_task(self._send(receiver, *due))
 
     def _alerting_failure(self) -> str:
-        """Describe why cluster alerts do not work, as a phrase to follow the node's name. Return "" if they work."""
+        """Return why cluster alerts do not work, such as "has had no coordinator", or "" if they work."""
         if not self._context.cache_updated_at or self._context.cache_age_s() >= CACHE_STALE_AFTER_S:
             return "has had no response from the cluster database"
         if self._cannot_record():
@@ -176,7 +176,7 @@ class LocalAlertTask:
                 self._on_disk = state
 
     def _read_snapshot(self) -> None:
-        """Load the alert receivers from the etcd snapshot on disk. The result is kept even if the caller times out."""
+        """Load the alert receivers into memory from this node's on-disk snapshot of etcd."""
         snapshot, found = read_store_snapshot(self._paths.store_snapshot), list[AlertReceiver]()
         if snapshot is None or snapshot.manifest.cluster_id != self._context.identity.cluster_id:
             log.warning("alert", detail="nobody is told: this node has no usable snapshot of the cluster database")

@@ -1,6 +1,6 @@
-"""Send heartbeats to external monitors (dead man's switches) from the coordinator (`--alive-every`, decision 0275).
+"""Send heartbeats to external monitors (dead man's switches) while this node is the cluster's coordinator.
 
-A heartbeat is sent only after a test write to etcd succeeds. A read would succeed even if etcd were out of space.
+Each heartbeat requires a successful test write to etcd, because a full etcd still serves reads (decision 0275).
 """
 
 from __future__ import annotations

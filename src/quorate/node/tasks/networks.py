@@ -122,10 +122,10 @@ class NetworkTask:
         return await self._record(discover_networks(view)) if context.leads() else True
 
     def _membership_guards(self) -> tuple[Guard, ...]:
-        """Return etcd guards that hold while this node is up or is asking to join; empty if it is neither.
+        """Return etcd transaction guards that hold while this node is up or joining, or () if it must not write.
 
-        A joining node must be able to report new addresses, or no heartbeat would reach it. It gets no guards while
-        etcd still lists it as up, because it could be a clone that would divert the original's heartbeats.
+        A joining node may report its addresses, so that heartbeats can reach it. But it may not while etcd still lists
+        the node as up: this machine could then be a clone, and would divert the original's heartbeats.
         """
         context, authority = self._context, self._context.view.authority
         me, join = authority.members.get(context.node), authority.joins.get(context.node)

@@ -1,4 +1,4 @@
-"""Check the other nodes for conditions that the records in etcd do not show, for the cluster status.
+"""Probe the other nodes for three conditions that the cluster status cannot read from etcd.
 
 - A node has not been admitted to the cluster, but its etcd member works and so counts toward quorum.
 - Two nodes persistently miss each other's heartbeats (`core.network.blocked_heartbeats`).

@@ -29,11 +29,11 @@ class LastReadRevision(Value, frozen=True, kw_only=True):
     """The store revision of the last cluster formation (cold start) that this node has read, or 0."""
 
     def is_contained_in(self, generation: int, revision: int, formed: int) -> bool:
-        """Return True if etcd still has all changes up to this read position, and so was not rolled back.
+        """Return True if etcd still has all changes that this node has read, and so was not rolled back.
 
-        `revision` is etcd's newest revision, and `formed` the revision of the cluster's last cold start. There was a
-        rollback if `revision` is below this position, or if a cold start that this node never saw is at or below it.
-        Positions of different `generation`s cannot be compared, so the result is then True.
+        `revision` is etcd's newest revision, and `formed` is the revision of the cluster's last cold start. A rollback
+        shows as a `revision` below `self.revision`, or as an unknown cold start among the revisions already read. If
+        `generation` differs from `self.generation`, revisions are not comparable, and the result is True.
         """
         if generation != self.generation:
             return True

@@ -1,7 +1,7 @@
 """Delete old audit records and used or expired tokens from etcd, once an hour (decision 0073).
 
 `core.housekeeping.history_retention` decides what to delete, and only the coordinator (the elected leader node)
-deletes. One transaction removes an audit record with its saved old values, and records how far the history is pruned.
+deletes. Each transaction also records how far the audit history has been pruned.
 """
 
 from __future__ import annotations
@@ -85,7 +85,7 @@ class RetentionTask:
 
 
 def _tokens(snapshot: StoreSnapshot) -> list[tuple[str, TokenRecord]]:
-    """Return the readable tokens. Corrupt ones are not deleted, so that an operator can examine them."""
+    """Return the tokens that can be decoded. Corrupt ones are skipped, and so stay in etcd for inspection."""
     found = []
     for item in snapshot.items:
         if item.key.startswith(keys.TOKEN):

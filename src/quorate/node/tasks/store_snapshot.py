@@ -39,7 +39,7 @@ STORE_READ_TIMEOUT_S: Final = 10.0
 
 
 class StoreSnapshotTask:
-    """Keeps a snapshot of the store on this node's disk. `pack` turns a read of the store into an archive."""
+    """Keeps a snapshot of etcd on this node's disk. The callback `pack` turns etcd's data into a backup archive."""
 
     def __init__(self, context: NodeContext, pack: Callable[[StoreSnapshot], Awaitable[BackupArchive]]) -> None:
         self._context, self._view = context, context.view
@@ -152,9 +152,9 @@ def read_store_snapshot(path: Path) -> Backup | None:
 def is_store_rolled_back(now: StoreSnapshot, cluster_id: str, previous: Backup) -> bool:
     """Return True if etcd's current data, `now`, lacks changes that the earlier snapshot `previous` has.
 
-    Comparing revisions is not enough, because a rolled-back etcd may have caught up through new writes. So every key
-    last written at or before the snapshot's revision must also have the same value in both. Each cluster start writes
-    such a key (`keys.CLUSTER_FORMATION`). Return False if the cluster IDs or generations differ.
+    Comparing revisions is not enough, because new writes can raise a rolled-back etcd's revision again. So this also
+    compares the values of all keys whose revision is not newer than the snapshot. Every cold start rewrites
+    `keys.CLUSTER_FORMATION`, so a rollback shows there. Return False if the cluster IDs or store generations differ.
     """
     read_at = previous.manifest
     if (cluster_id, now.position.generation) != (read_at.cluster_id, read_at.generation):

@@ -25,7 +25,7 @@ RETRY_INTERVAL_S: Final = 1.0
 class StrayResourceProbeTask:
     """Probes OCF agents for resources that should not be active on this node, and lists them in `found`.
 
-    `on_change` is called when `found` changes. `search(resource, may_stop)` runs a probe, or returns None if it cannot.
+    `on_change` is called when `found` changes. The callback `search` runs one probe, and returns None if it cannot.
     """
 
     def __init__(

@@ -30,8 +30,8 @@ CHECK_INTERVAL_S: Final = 10.0
 class TypeReportTask:
     """Writes the code of registered resource types to disk, and reports which types are usable on this node.
 
-    `types` returns this node's resource types; it is lazy because its imports would delay the daemon's start. `found`
-    returns the resources that OCF probes found unexpectedly active here.
+    `types()` loads this node's resource types on demand, to keep the daemon's start fast. `found()` returns the
+    resources that OCF probes found active here although they should be stopped.
     """
 
     def __init__(
@@ -114,7 +114,7 @@ def write_type_files(
 
 
 def _write_if_changed(file: Path, code: bytes) -> None:
-    """Write `code` to `file` only if it differs, because a new mtime counts as a new version of the type."""
+    """Write `code` to `file` only if the content differs, because a changed mtime marks a new type version."""
     if file.is_file() and file.read_bytes() == code:
         return
     file.parent.mkdir(mode=0o700, exist_ok=True)

@@ -1,7 +1,7 @@
 """Ensure that only the cluster can start the systemd units that its resources use (decision 0162).
 
-Every node installs a drop-in for each such unit, and removes it once no resource uses the unit. If a unit was started
-outside the cluster while its group should be online on another node, this module also stops the unit.
+Every node installs a drop-in for each such unit, and removes the drop-in once no resource uses the unit. This module
+also stops a manually started unit if the unit's resource group should be online on another node.
 """
 
 from __future__ import annotations

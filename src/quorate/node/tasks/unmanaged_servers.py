@@ -1,7 +1,7 @@
 """Stop or report database servers and VMs that belong to a resource but were started outside the cluster.
 
-This must also work without a lease or quorum. So it runs in the daemon, which is never frozen, and the list of servers
-to look for is cached on disk. A search never waits for that disk or for etcd (decision 0298).
+This task must also work without a lease or quorum. So it runs in the daemon, which keeps running when the lease
+expires. The list of servers is cached locally, and a search never waits for the disk or for etcd (decision 0298).
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class WatchedServer(Value, frozen=True, kw_only=True):
     """The identity of the database. Empty before the cluster has adopted or created one."""
 
     def matches_database(self, found: RunningServer) -> bool:
-        """Return False if the running server `found` has a database other than the one that this resource manages."""
+        """Return True unless the running server `found` is known to hold another database than this resource's."""
         return found.data is None or found.data == self.data != ""
 
 
@@ -163,7 +163,7 @@ class UnmanagedServerTask:
     def _handle(
         self, resource: str, watch: WatchedServer, found: RunningServer, now_s: float, lease: LeaseValidity
     ) -> UnmanagedServer | None:
-        """Stop an unmanaged server if allowed. Return its status entry, or None if the cluster may have started it."""
+        """Stop or report a server found running. Return its status entry, or None if it may be the cluster's own."""
         action: VmAction = "stop" if watch.may_stop and watch.matches_database(found) else "report"
         if watch.key.type == VIRTUAL_MACHINE_TYPE:
             view, node, is_guarded = self._context.view, self._context.node, resource in self._guarded

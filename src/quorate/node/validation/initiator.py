@@ -47,9 +47,9 @@ async def measure_machines(
 ) -> Measurements:
     """Run the validation tests on machines that are not in a cluster yet, and return the measurements.
 
-    `openings` maps each machine's name to an awaitable session. `report` is the progress callback. `storage` lists the
-    shared directories and disks to check. `reserves` enables the SCSI reservation test on unused shared disks. If
-    `cluster` is given, its nodes take part in the tests too.
+    `openings` maps each machine's name to an awaitable that connects to it. `report` is the progress callback.
+    `storage` lists the shared directories and disks to check. If `reserves` is True, SCSI reservations are tested on
+    unused shared disks. If `cluster` is given, its nodes take part in the tests too.
     """
     nodes = cluster.nodes if cluster is not None else {}
     keys, secret = dict.fromkeys(storage, ""), secrets.token_hex(16)

@@ -62,7 +62,7 @@ class RunningCluster(LocalValue, dict=True):
         )
 
     async def check(self, plan: ProbePlan, machines: Mapping[str, MachineInventory]) -> JoinValidationResponse:
-        """Have the cluster's nodes probe the prospective nodes, and check whether it would admit them."""
+        """Have the cluster's nodes probe the joining machines, and ask whether the cluster would admit them."""
         requests = {name: self._request(facts) for name, facts in machines.items()}
         return await in_thread(self.send, JoinValidationRequest(plan=plan, machines=requests))
 

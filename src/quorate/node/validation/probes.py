@@ -1,10 +1,9 @@
-"""Send probe packets to a node's ports on other machines, and count the packets that arrive from them.
+"""Send probe packets to Quorate's ports on other machines, and count the packets that arrive from them.
 
-Each packet has the validation's secret, the sender, the network and a sequence number. The receiver counts the packets,
-so a one-way fault is attributed to the right direction, and echoes the small ones. Packets without the secret get no
-reply.
+Each packet carries a shared secret, the sender, the network and a sequence number. The receiver counts the packets,
+which shows the direction of a one-way fault. It echoes small packets, and ignores packets without the secret.
 
-A running cluster node counts nothing. It only replies to packets with a permit, a token that the cluster has issued.
+A node of a running cluster does not count packets. It only replies to those with a token that its cluster has issued.
 """
 
 from __future__ import annotations
@@ -47,7 +46,7 @@ class ProbeListener:
         self._open: list[asyncio.DatagramTransport | asyncio.Server] = []
 
     async def start(self) -> None:
-        """Listen on all local addresses. A port that another program uses is skipped, and so is reported as blocked."""
+        """Listen on all local addresses. Skip ports that are in use; the validation reports those as blocked."""
         loop, plan, own = asyncio.get_running_loop(), self._plan, self._plan.machines[self._plan.own]
         for address in own.addresses.values():
             with contextlib.suppress(OSError):

@@ -28,7 +28,7 @@ MAX_LINE_BYTES: Final = 4 << 20
 
 
 class ListeningMessage(Value, frozen=True, kw_only=True):
-    """The message that a machine is listening. `names` has the addresses to which it resolves each host name."""
+    """The message that a machine is ready for probes. `names` maps host names to the addresses it resolved."""
 
     names: dict[str, tuple[str, ...]]
 

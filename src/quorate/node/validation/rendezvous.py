@@ -87,7 +87,7 @@ def _create_server_certificate() -> tuple[bytes, ssl.SSLContext]:
 
 
 async def connect_to_initiator(token: JoinToken) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Connect to the machine that started the validation, and wait until all others have too. May raise Refused."""
+    """Connect to the machine that started the validation, and wait for the other machines. May raise Refused."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.check_hostname = False

@@ -123,9 +123,9 @@ def _port_conflicts(settings: Settings, addresses: Iterable[str]) -> tuple[Probl
 
 
 async def storage_problems(path: str) -> tuple[Problem, ...]:
-    """Check that a shared directory supports locks, or a shared disk reservations, as quorum storage requires.
+    """Return the problems that make the shared directory or disk at `path` unfit as quorum storage.
 
-    Return the problems found. A small temporary file is created in a directory; a disk is not modified.
+    A directory must support file locks, and a disk SCSI reservations. The check leaves nothing behind.
     """
     kind: QuorumStorageKind = "block_device" if await in_thread(Path(path).is_block_device) else "directory"
     return await quorum_storage_problems(kind, path, timeout_s=STORAGE_TIMEOUT_S)

@@ -26,7 +26,7 @@ _KEY_BITS: Final = 56
 
 
 def open_disk_exclusively(disk: str) -> Disk:
-    """Open a disk exclusively. Raises OSError, also if anything else on this machine uses it."""
+    """Open a disk exclusively. Raises OSError on failure, for example if the disk is in use on this machine."""
     return open_disk(disk, timeout_s=SCSI_COMMAND_TIMEOUT_S, exclusive=True)
 
 
@@ -56,12 +56,12 @@ def disk_busy_reason(disk: str, open_disk: Callable[[str], Disk] = open_disk_exc
 
 
 def reservation_keys(paths: Iterable[str]) -> dict[str, str]:
-    """Map each path to the SCSI reservation key that holds it, or to "" if it is unreserved or no block device."""
+    """Map each path to the key of its SCSI reservation, or to "" if it is not a reserved block device."""
     return {path: reservation_key(path) if Path(path).is_block_device() else "" for path in paths}
 
 
 def reservation_key(disk: str, open_disk: Callable[[str], Disk] = open_disk_shared) -> str:
-    """Return the SCSI reservation key of a disk in hex, or "". The key's renewal counter bits are omitted."""
+    """Return a disk's SCSI reservation key in hex, without Quorate's counter bits. Return "" if there is none."""
     try:
         with contextlib.closing(open_disk(disk)) as opened:
             key = SharedDisk(opened).reservation().key // RENEWAL_COUNTER_MODULUS

@@ -1,7 +1,7 @@
 """Test whether a lock in a shared directory keeps other machines out.
 
-One machine takes a lock while all others try to take it too. With some mount options of network file systems, locks are
-local to each machine, and two nodes could control one quorum storage. The test deletes its file afterwards.
+One machine takes a file lock, and all others must fail to take it. Some mount options of network file systems make
+locks local to each machine. Two nodes could then both claim the same quorum storage.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The files that a witness host keeps for each cluster: its settings, its keys, and its etcd member's data.
 
-`members/<id>` has the etcd member's data. The marker file `made/<id>` is written before a member is created, so that a
-member that has lost its data can be told from one that never ran.
+`members/<id>` contains the etcd member's data. The marker file `made/<id>` is written before a member is created. A
+marker without data shows that the member has lost its data.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class WitnessDirectory(LocalValue):
 
     @property
     def wal_position_file(self) -> Path:
-        """The file with the etcd member's last WAL position, kept outside its data to detect rollbacks."""
+        """The file that records the etcd member's last WAL position, to detect a rollback of the data directory."""
         return self.path / "seen-log.json"
 
     def read_record(self) -> WitnessHostState:

@@ -81,7 +81,7 @@ class WitnessRollbackGuard:
     async def report(self, log: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], *, has_leader: bool) -> bool:
         """Report the etcd member's WAL position to all nodes. Return False if the member must stop.
 
-        It must stop if a node has seen a newer position, as after a VM rollback, unless a working quorum depends on it.
+        The member must stop if a node knows a newer position (a disk rollback), unless quorum depends on the member.
         """
         await self._seen.newest(log, save=True)
         heard = await self._query_all(log, nodes, in_use=True)
@@ -90,7 +90,7 @@ class WitnessRollbackGuard:
     async def _query_all(
         self, log: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], *, in_use: bool
     ) -> list[Heard]:
-        """Send the WAL position to all nodes. Return the position that each has on record, as a `Heard` value."""
+        """Send the witness's WAL position to all nodes. Return the position that each node has on record for it."""
         responses = await asyncio.gather(*(self._query(node, log, in_use=in_use) for node in nodes))
         return [
             Heard(Peer(node.node, ""), epoch=0, up=False, acting=False, silent=False, seen_log=response)

@@ -1,8 +1,8 @@
 """Set the routes from a witness host to the nodes' fabric addresses: the fixed IPs of their etcd members.
 
-Each route is tested with a TLS request to the node's etcd member. If the test fails, the route moves to the node's next
-network address. No route is set without the privilege to do so, or if the fabric address is an ordinary address of the
-node.
+Each route is tested with a TLS request to the node's etcd member. If the test fails, the node's next network address
+becomes the gateway. No route is set if this process lacks the privilege, or if the member uses one of the node's normal
+IP addresses.
 """
 
 from __future__ import annotations

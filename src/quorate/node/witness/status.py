@@ -79,9 +79,9 @@ async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> 
 
 
 async def _nodes_that_list_member(directory: WitnessDirectory) -> dict[str, bool]:
-    """Map each reachable node to whether its etcd member list includes this witness host.
+    """Map each reachable node to True if its etcd member list includes this witness host, else to False.
 
-    The witness's own etcd member is queried too, under the name "".
+    The key "" holds the answer of the witness host's own etcd member.
     """
     record = directory.read_record()
     own = f"https://{record.address}:{record.peer_port}"

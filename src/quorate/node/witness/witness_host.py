@@ -1,7 +1,7 @@
 """Run a witness host: one etcd member for each cluster that the machine has joined, and nothing else.
 
-A member is created and started as soon as a cluster adds it to etcd's member list (`core.quorum.witness_host`). While
-no member runs, a small status server at the member's address tells the nodes why.
+The witness host starts a member as soon as a cluster adds that member to etcd (`core.quorum.witness_host`). While the
+member is not running, a small status server on its address tells the nodes the reason.
 
 The witness host runs no resources and has none of the cluster's shared keys.
 """
@@ -159,7 +159,7 @@ class WitnessMemberRunner:
     async def _serve_until_change(
         self, peers: PeerClient, reported_state: str, listed: list[tuple[Member, ...]], previous: WitnessHostDecision
     ) -> None:
-        """Run the status server in place of the etcd member, until the decision or the nodes' member lists change."""
+        """Run a status server in place of the etcd member, until the next action or the member's ID changes."""
         member_ids = {member.id for member in self._own_members(listed)}
         async with self._status_server(reported_state, member_ids):
             while True:
@@ -194,9 +194,9 @@ class WitnessMemberRunner:
         return f"https://127.0.0.1:{self._record.peer_port + 1}"
 
     async def _may_vote(self, member: int) -> bool:
-        """Return False if the etcd member's disk was rolled back, or if its WAL is missing or does not match its data.
+        """Return False if the etcd member's disk was rolled back, or if its WAL is missing or inconsistent.
 
-        This can block until the nodes respond. That is harmless as long as no node needs the member's vote.
+        The check may wait until the nodes respond, because only they know the member's latest WAL position.
         """
         try:
             own = await in_thread(read_wal_end, self._directory.data_dir(member))
@@ -336,7 +336,7 @@ class WitnessMemberRunner:
                 await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def _renew_keys(self) -> bool:
-        """Renew the witness's certificate and CAs if needed. Return True if they should be checked again soon."""
+        """Renew the witness's certificate and CAs if needed. Return True during a key rotation, or on a write error."""
         response = await in_thread(fetch_keys, self._directory, self._record)
         if response is None:
             return False

@@ -79,7 +79,7 @@ class AddressTable:
     def _reload(self) -> None:
         """Reload all routes, interfaces and addresses from the kernel, unless the cache is still fresh.
 
-        A node can have hundreds of addresses that come online or are checked at the same time.
+        The cache avoids hundreds of reloads when a node starts or checks hundreds of virtual IPs at the same time.
         """
         began_s = boot_time_s()
         if began_s >= self._cached_until_s:
@@ -132,7 +132,7 @@ class AddressTable:
         return address in self._held
 
     def refresh(self, now_s: float, lease_left_s: float) -> None:
-        """Renew the lifetimes of the addresses if the lease is valid. The watchdog thread calls this periodically."""
+        """Extend the kernel lifetime of each virtual IP if the node's lease is valid. Runs in the watchdog thread."""
         self._lifetime_s = int(address_lifetime_s(lease_left_s))
         if not lease_left_s or not self._held or now_s < self._renewed_s + LIFETIME_RENEW_INTERVAL_S:
             return

@@ -1,10 +1,10 @@
 """Add and remove the virtual IPs of resources. A resource type uses this module as `context.addresses`.
 
-An address is added only after three steps: check the node's lease, register the address with the sentinel (the node's
-supervisor process), and add it to the nftables filter that blocks it when the lease expires.
+A virtual IP must not outlive the node's lease. So before adding one, this module checks the lease and registers the
+address with the sentinel, the node's supervisor process. An nftables filter also blocks the address on lease expiry.
 
-systemd-networkd and NetworkManager remove addresses that they do not know, and a link can go down briefly. A lost
-address is re-added with the same steps, and the resource does not fail (decision 0217).
+An address can disappear, because a link goes down briefly or because systemd-networkd or NetworkManager removes it.
+This module then re-adds the address with the same precautions, and the resource does not fail (decision 0217).
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -253,7 +253,7 @@ class VirtualIpManager(Addresses):
     ) -> list[InterfaceAddress]:
         """Return this node's addresses in `network` (an interface name or a subnet), except `address` itself.
 
-        `network` defaults to the subnet of `address`. The result is sorted: link up first, then longest prefix first.
+        `network` defaults to the subnet of `address`. Sort by link state (up first), then by descending prefix length.
         """
         own = [entry for entry in self._address_table.addresses() if entry.address != address]
         if any(link.name == network for link in links.values()):

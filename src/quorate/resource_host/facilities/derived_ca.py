@@ -1,7 +1,7 @@
-"""Derive a resource's certificate authority (CA) from the heartbeat key, which all nodes share (decision 0225).
+"""Derive a resource's certificate authority (CA) from the secret key that signs the cluster's heartbeats.
 
-Only root can read that key. During a key rotation there are several keys, and so several CAs. The node gets its own
-certificate from the first CA, and trusts all of them.
+All nodes have that key, and only root can read it (decision 0225). During a key rotation there is one CA per key. The
+first of these CAs issues the node's own certificate, and the node trusts all of them.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method

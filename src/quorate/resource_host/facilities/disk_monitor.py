@@ -1,7 +1,7 @@
 """Detect a block device that hangs without reporting an error (decision 0284).
 
-The monitor periodically reads one block, and checks in the kernel's I/O counters that pending writes complete. The
-counters miss requests that multipath has queued, and the read misses a disk on which only writes hang.
+The monitor runs two periodic checks. A test read detects a device that blocks all I/O, including a multipath device
+that is queuing requests. The kernel's I/O counters reveal a device on which only writes hang.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class DiskMonitor:
         self._task = start_supervised(f"watch {path}", self._run)
 
     async def stop(self) -> None:
-        """Stop monitoring. The device is closed on return, unless a test read is stuck on it."""
+        """Stop monitoring, and close the device. The device stays open if a test read is blocked on it."""
         self._task.cancel()
         await asyncio.wait({self._task})
 

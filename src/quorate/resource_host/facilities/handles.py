@@ -1,7 +1,7 @@
 """Register resources' processes and virtual IPs with the sentinel, the node's supervisor process (design §2).
 
-The sentinel stops everything that is registered when the node's lease expires. So a process is started, or an address
-added, only after the sentinel has confirmed the registration, which is called a *handle*.
+Each registration is called a *handle*. When the node's lease expires, the sentinel stops everything that has a handle.
+So the resource host starts a process or adds an address only after the sentinel has confirmed the handle.
 
 After a lost connection, the client reconnects and registers all handles again, in case the sentinel has restarted.
 """
@@ -36,9 +36,9 @@ T = TypeVar("T")
 
 
 class HandlesClient:
-    """Registers processes and virtual IPs with the sentinel, the supervisor that stops them on lease expiry.
+    """Registers processes and virtual IPs with the node's supervisor, which removes them if the lease expires.
 
-    If `path` is None, as in tests, every request is granted without a sentinel.
+    `path` is the socket of that supervisor, the sentinel. If it is None, as in tests, every registration succeeds.
     """
 
     def __init__(self, host: str, path: Path | None) -> None:

@@ -80,7 +80,7 @@ class MountManager(Mounts):
         on_stuck: Callable[[bool], None] = lambda _: None,
         outages: OutageDetector | None = None,
     ) -> None:
-        """`on_stuck` is called after each forced unmount, with True if a hung disk has blocked it."""
+        """`on_stuck` is called after each forced unmount. Its argument is True if a hung disk blocked the unmount."""
         self._on_stuck, self._outages = on_stuck, outages or OutageDetector()
         self._monitor: DiskMonitor | None = None
         self._send_request = send_request
@@ -317,7 +317,7 @@ class MountManager(Mounts):
     async def _wait_until_released(self, path: str, *, grace_s: float = 0.0, by_force: bool = False) -> None:
         """Retry the unmount until nothing uses the device. With `by_force`, do not wait for an NFS or SMB server.
 
-        Unprivileged processes whose mount namespace still has the mount get SIGTERM, and SIGKILL after `grace_s`.
+        Unprivileged processes that keep the mount in their own namespace get SIGTERM, then SIGKILL after `grace_s`.
         """
         now_s, handle = asyncio.get_running_loop().time, self._held[path]
         number = handle.number if isinstance(handle, FileSystemHandle) else 0
@@ -393,7 +393,7 @@ async def diagnose_file_system_type(device: str, wanted: str) -> str:
 
 @contextlib.contextmanager
 def _credentials(password: str) -> Iterator[tuple[int, ...]]:
-    """Yield a memfd with the password for mount.cifs, or nothing if there is no password. It is never on disk."""
+    """Yield a memfd with the password for mount.cifs, if there is a password. This keeps the password off disk."""
     if not password:
         yield ()
         return
@@ -403,9 +403,9 @@ def _credentials(password: str) -> Iterator[tuple[int, ...]]:
 
 
 def _with_safe_options(options: str) -> str:
-    """Add `nosuid` and `nodev`, unless the options say the opposite.
+    """Add the mount options `nosuid` and `nodev`, unless `options` contains `suid` or `dev` respectively.
 
-    Otherwise root in a container or on a client could leave a file on the disk that makes any user root on the node.
+    Otherwise root in a container or on a file-share client could plant a setuid file, and gain root on the node.
     """
     given = options.split(",") if options else []
     return ",".join((*(f"no{right}" for right in ("suid", "dev") if right not in given), *given))
@@ -441,7 +441,7 @@ def _closing(descriptor: int) -> Iterator[int]:
 
 
 def _open_mount_point(point: str) -> tuple[int, Path, bool]:
-    """Open or create a mount point. Raises OSError, also if the path has an unprivileged user's symlink.
+    """Open or create a mount point. Raise OSError on failure, or if an unprivileged user's symlink is in the path.
 
     Return the file descriptor, the resolved path, and whether only root can replace the directory.
     """
@@ -508,7 +508,7 @@ async def _find_device(name: str) -> str:
 
 
 async def _devices_with(tag: str) -> list[str]:
-    """Return the devices with this UUID or label, except those that are components of another device."""
+    """Return the devices with this UUID or label, except components of another device, such as multipath paths."""
     command = ("blkid", "--cache-file", os.devnull, "--output", "device", "--match-token", tag)
     result = await ChildProgram(command, timeout_s=BLKID_TIMEOUT_S).run()
     if result.status is None:

@@ -149,10 +149,10 @@ class AdoptedProcess(HeldProcess):
 
 
 class ProcessManager(Processes):
-    """Starts the programs of one resource.
+    """Starts the programs of one resource, and gives them API access to the cluster through `cluster_socket`.
 
-    `extra_environment` returns environment variables for each program. Programs reach the cluster through
-    `cluster_socket`. `secrets` returns the strings to mask in the programs' output.
+    The callback `extra_environment` returns additional environment variables for each program. The callback `secrets`
+    returns the strings to mask in the programs' output.
     """
 
     def __init__(
@@ -407,7 +407,7 @@ class ProgramLimiter:
 async def _sandbox_parent_cgroup() -> Path | None:
     """Return the parent cgroup for sandboxes that have no PID namespace, or None if no cgroup is safe to use.
 
-    A cgroup is safe only if systemd kills it when the sentinel (the supervisor that started this process) dies. Raises
+    A cgroup is safe only if systemd kills its processes when the sentinel, the node's supervisor process, dies. Raises
     CannotStart if systemd cannot be queried.
     """
     async with _lock:

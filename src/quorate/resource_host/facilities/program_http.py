@@ -86,7 +86,7 @@ async def _read(
 
 
 async def _wait_for_hangup(writer: asyncio.StreamWriter) -> None:
-    """Wait until the program has fully closed its connection. Some programs only half-close it, and keep waiting."""
+    """Wait until the client has fully closed the connection. After a half-close, it may still expect a response."""
     loop, left = asyncio.get_running_loop(), asyncio.Event()
     if writer.is_closing():
         return

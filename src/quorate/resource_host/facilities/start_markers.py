@@ -40,7 +40,7 @@ class StartMarker(Value, frozen=True):
 class StartMarkerStore:
     """Reads and writes the marker files that record which OCF resources were started here and not yet stopped.
 
-    `directory` is persistent; `volatile_directory` is cleared by a reboot.
+    Each marker is written both to `directory`, which survives a reboot, and to `volatile_directory`, which does not.
     """
 
     def __init__(self, directory: Path, volatile_directory: Path, host: str) -> None:
@@ -56,9 +56,9 @@ class StartMarkerStore:
         _write(self._directory / f"{spec.resource_id}{START_MARKER_SUFFIX}", marker, durable=True)
 
     def update(self, spec: Open, live_properties: set[str]) -> None:
-        """Update the resource configuration that is saved in a start marker for a later `stop`. May raise OSError.
+        """Update the configuration saved in a resource's start marker file, for a later `stop`. May raise OSError.
 
-        Only the properties in `live_properties`, re-encrypted secrets and the flag `may_use_disk` are updated.
+        Copy from `spec` only the properties named in `live_properties`, re-encrypted secrets, and `may_use_disk`.
         """
         if (marker := self.read(spec.resource_id)) is None:
             return
@@ -71,7 +71,7 @@ class StartMarkerStore:
         _write(self._volatile_path(spec.resource_id), replace(marker, spec=started))
 
     def delete(self, resource_id: str) -> None:
-        """Delete a stopped resource's start marker. Errors are ignored: a leftover only causes an extra stop."""
+        """Delete the file that marks a resource as started. Ignore errors: a stale file only causes an extra stop."""
         for path in (self._directory / f"{resource_id}{START_MARKER_SUFFIX}", self._volatile_path(resource_id)):
             with contextlib.suppress(OSError):
                 path.unlink()
@@ -84,7 +84,7 @@ class StartMarkerStore:
         return None
 
     def left_by_dead_host(self) -> Iterator[StartMarker]:
-        """Yield the start markers that a crashed predecessor of this resource host has left since the last boot."""
+        """Yield the markers of OCF resources left running by a crash of this resource host since the last boot."""
         renamed = 0
         with contextlib.suppress(OSError, ValueError):
             renamed = int((self._volatile_directory / f"{self._host}.pid").read_text())

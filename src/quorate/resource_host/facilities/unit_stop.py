@@ -1,7 +1,7 @@
 """Stop a systemd unit by running its `ExecStop` commands, for units that must not just be killed (decision 0207).
 
-Normally the resource host calls `stop_and_verify_unit`. After a failure such as a lease expiry, the sentinel (the
-node's supervisor process) runs this module as a program instead, which retries until the unit has stopped.
+Normally the resource host calls `stop_and_verify_unit`. After a failure such as a lease expiry, the node's supervisor
+process (the sentinel) runs this module as a script instead. The script retries until the unit has stopped.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ RETRY_INTERVAL_S: Final = 1.0
 
 
 async def stop_and_verify_unit(unit: str) -> None:
-    """Stop the systemd units listed in the file `stop_list_path(unit)`, and then delete that file.
+    """Stop the systemd units listed in the file `stop_list_path(unit)`, if it exists, and then delete the file.
 
-    Does nothing if the file is missing. Raises OSError, or SystemdFailed if a unit does not stop cleanly; that error
-    repeats until `systemctl reset-failed` is run. A failed stop of a unit that had already crashed is ignored.
+    May raise OSError. If a running unit does not stop cleanly, this call and all later ones raise SystemdFailed, until
+    the administrator runs `systemctl reset-failed`. A unit that had already crashed causes no error.
     """
     path = stop_list_path(unit)
     try:

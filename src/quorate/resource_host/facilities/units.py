@@ -1,8 +1,8 @@
 """Run the systemd units of resources. A resource type uses this module as `context.units` (decision 0162).
 
-Before a start, the resource host checks the node's lease, and registers the unit with the sentinel (the supervisor
-process that stops it when the lease expires). It then writes a permission file, without which systemd refuses to start
-the unit.
+Before starting a unit, the resource host checks the node's lease and registers the unit with the sentinel. The sentinel
+is the node's supervisor process, which stops the unit if the lease expires. The resource host then writes a permission
+file, without which systemd refuses to start the unit.
 
 The resource host detects a unit's exit immediately through a pidfd, without polling systemd.
 """
@@ -115,7 +115,7 @@ class SystemdUnitManager(Units):
         self._watches[unit] = start_task(self._watch(unit, status, on_end), f"watch {unit}")
 
     async def _allow_freezing(self, handle: UnitHandle) -> None:
-        """Let the node's supervisor freeze this unit. Freezing it during startup could trip its start timeout."""
+        """Let the node's supervisor freeze this started unit. A freeze during startup could cause a start timeout."""
         started = replace(handle, may_freeze=True)
         await self._handles.register(self._resource_id, started)
         if self._held.get(handle.unit) is handle:
@@ -213,7 +213,7 @@ async def _journal_tail(unit: str, since_s: float) -> str:
 
 
 def _thaw_if_empty(cgroup: str) -> None:
-    """Thaw a cgroup that was left frozen after its unit was killed. A new program would never run in it."""
+    """Thaw a cgroup that was left frozen after its unit was killed, so that new programs can run in it."""
     directory = cgroup_directory(cgroup)
     if cgroup and not processes_in(directory):
         set_frozen(directory, frozen=False)

@@ -1,4 +1,4 @@
-"""Track the method calls into resource types that are in progress, so that hung calls can be detected.
+"""Track the running calls of resource type methods, so that hung calls can be detected.
 
 The event loop writes the table of calls, and the watchdog thread reads it. No lock is needed, because the entries are
 immutable.
@@ -51,14 +51,14 @@ class CallTable:
             del self._calls[number]
 
     def mark_cancelled(self, resource_id: str) -> None:
-        """Set deadlines on a resource's canceled calls, to detect one that ignores the cancellation."""
+        """Give each canceled call of a resource a deadline, to detect calls that keep running after cancellation."""
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.deadline_s is None:
                 self._calls[number] = replace(call, deadline_s=now_s + call.timeout_s)
 
     def renew(self, resource_id: str, report: tuple[str, int]) -> None:
-        """Extend the deadlines of a resource's running calls, unless this progress `report` equals the last one."""
+        """Extend the deadlines of a resource's running calls on a progress report. Ignore a repeated report."""
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.deadline_s is not None and report != call.last_report:
@@ -76,7 +76,7 @@ class CallTable:
     def shortest_timeout_s(self) -> float | None:
         """Return the shortest timeout of all running calls, in seconds.
 
-        If no call is running, return the shortest timeout of all open resources, or None if there are none.
+        If no call is running, return the shortest call timeout configured for any resource, or None without resources.
         """
         running = [call.timeout_s for call in list(self._calls.values())]
         return min(running or self.timeouts_s.copy().values(), default=None)

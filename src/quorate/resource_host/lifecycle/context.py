@@ -141,7 +141,7 @@ class InstanceContext(Context):
         return value
 
     async def register_secrets(self) -> None:
-        """Mask all of the resource's secrets in logs and reports from now on, even those not read yet."""
+        """Mask all of the resource's secrets in logs and reports, including secrets that its type has not read yet."""
         for name in tuple(self._instance.secrets):
             with contextlib.suppress(CannotComeOnlineAnywhere, CannotComeOnlineHere):  # the start reports this
                 await self.secret(name)

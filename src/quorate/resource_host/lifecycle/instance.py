@@ -92,7 +92,7 @@ class ResourceHost(ResourceHostProtocol, Protocol):
         ...
 
     def handle_resume(self) -> None:
-        """After a lease expiry froze this process, mark killed resources as terminated rather than failed."""
+        """After this process was frozen on lease expiry, mark resources killed meanwhile as terminated, not failed."""
         ...
 
     def release_locks(self, instance: Instance) -> None:
@@ -100,7 +100,7 @@ class ResourceHost(ResourceHostProtocol, Protocol):
         ...
 
     async def register_side_effects(self, instance: Instance) -> None:
-        """Tell the node's supervisor that killing processes is not enough to stop this resource.
+        """Tell the node's supervisor that this resource makes changes that killing its processes does not undo.
 
         Raises HoldRefused if the supervisor (the sentinel) refuses or does not respond.
         """
@@ -218,7 +218,7 @@ class Instance:
             self._resource_host.report(self.state())
 
     def report_disk_hang(self, hangs: bool) -> None:
-        """Report whether a hung disk keeps the resource from stopping. Only a node reset can then stop its writes."""
+        """Report whether a hung disk keeps the resource from stopping. If so, only a reboot stops its writes."""
         is_changed, self._disk_hangs = hangs != self._disk_hangs, hangs
         if is_changed:
             self._resource_host.report(self.state())
@@ -226,9 +226,9 @@ class Instance:
     def update_spec(self, spec: Open, properties: Mapping[str, PropertyValue]) -> None:
         """Apply a changed resource configuration.
 
-        Health check intervals change immediately. Type-specific properties change after the resource's next stop,
-        unless the type's manifest says that they apply immediately. The resource type is notified if the resource's
-        name, group or dependencies have changed.
+        Health check intervals change immediately, and so do properties that the manifest marks as `AT_ONCE`. Other
+        properties change after the resource's next stop. Notify the resource type if the resource's name, group or
+        dependencies have changed.
         """
         notifications = tuple(_spec_change_notifications(self._type, self.spec, spec))
         if notifications:
@@ -293,9 +293,9 @@ class Instance:
             self.replica = ReplicaRunner(self.resource_id, self._type, file, self._calls, self)
 
     async def close(self, *, deleted: bool = False) -> None:
-        """Terminate the resource if it is running, then call the type's `close`.
+        """Terminate the resource if it is running, then call the resource type's `close` method.
 
-        If the resource was deleted, call the type's `deleted` first.
+        If `deleted` is True, call the type's `deleted` hook before `close`.
         """
         if self.resource.phase is not phases.Phase.OFFLINE:
             self.handle_event(phases.TerminateRequested("closed"))
@@ -313,7 +313,7 @@ class Instance:
             self._resource_host.known_secrets.forget(self.resource_id)
 
     async def search(self, action: AgentAction) -> str:
-        """Probe for a leftover running resource, stop it, or both, as `action` says.
+        """Probe whether the resource is running outside the cluster's control, stop it, or both, as `action` says.
 
         Return a description of what the probe found running, or "". The resource type's exceptions propagate.
         """

@@ -94,7 +94,7 @@ class TerminateRequested(LocalValue):
 
 
 class LifecycleMethod(enum.Enum):
-    """The methods of a resource type whose return changes the resource's phase."""
+    """The resource type methods that move the resource to another lifecycle phase when they return."""
 
     ONLINE = "online"
     OFFLINE = "offline"
@@ -102,10 +102,10 @@ class LifecycleMethod(enum.Enum):
 
 
 class CallReturned(LocalValue):
-    """A method of the resource type has returned. If it failed, `problem` says why.
+    """Event: a method of the resource type has returned. If it failed, `problem` says why.
 
-    The event is ignored if the method does not belong to the current phase. For example, a canceled `online` may still
-    return before `terminate` has started, which does not mean that the resource has stopped.
+    The state machine ignores this event unless the current phase is waiting for that method. For example, the return of
+    a canceled `online` must not be mistaken for the end of `terminate`.
     """
 
     call: LifecycleMethod
@@ -140,11 +140,11 @@ class FailureSuspected(LocalValue):
 
 
 class FailureCleared(LocalValue):
-    """Event: a failure that the resource type had reported, and that left the resource online, is resolved."""
+    """Event: the resource type reports that an earlier non-fatal failure is resolved."""
 
 
 class ResourceLockChanged(LocalValue):
-    """Event: the resource type blocks start, stop and move requests for `reason`, or unblocks them if it is ""."""
+    """Event: the resource type blocks start, stop and move requests. An empty `reason` lifts the block."""
 
     reason: str
 

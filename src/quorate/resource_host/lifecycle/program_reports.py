@@ -9,7 +9,7 @@ from quorate.sdk.resource_type import ResourceFailed
 
 
 class ProgramStatusTracker:
-    """Tracks what a resource's programs have reported since its start: readiness, locks, and finished shutdown."""
+    """Tracks what a resource's programs have reported: readiness, held cluster locks, and shutdown completion."""
 
     def __init__(self) -> None:
         self._ready: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -27,7 +27,7 @@ class ProgramStatusTracker:
         return self._stopping.is_set()
 
     def record_lock(self, method: str, name: str) -> None:
-        """Track a cluster lock that was acquired (PUT) or released (DELETE). An empty `name` releases all."""
+        """Record that a cluster lock was acquired or released, given the HTTP method. An empty `name` releases all."""
         if method == "PUT":
             self.locks.add(name)
         elif name:
@@ -64,7 +64,7 @@ class ProgramStatusTracker:
         await self._stopping.wait()
 
     async def wait_until_finished(self, timeout_s: float) -> None:
-        """Notify programs of the coming stop. If any has subscribed, wait up to `timeout_s` until it has finished."""
+        """Announce the resource's stop, and give subscribed programs up to `timeout_s` to finish their work."""
         self.announce_stop()
         if self._has_subscriber:
             with contextlib.suppress(TimeoutError):

@@ -235,7 +235,7 @@ class ReplicaRunner:
                 self._order = step.order
 
     async def _follow(self, primary: Replica, request: ReplicaRequest | None) -> None:
-        """Run as a standby of `primary`. On a new rebuild `request`, stop and wait for the rebuild command."""
+        """Run as a standby of `primary`. If `request` is a new rebuild request, stop the standby until the rebuild."""
         self.is_running = self._follows = True
         if request is not None and request.id != self._saved.request and request != self._stopped_for:
             await self._type.stop_standby()
@@ -278,7 +278,7 @@ class ReplicaRunner:
         return replace(details, **texts)
 
     async def _save(self, **changes: Unpack[_Changes]) -> None:
-        """Write changes of the replica's state to disk, then to memory. Canceling the caller does not abort this."""
+        """Save changes to the replica's state, first on disk and then in memory, even if the caller is canceled."""
 
         async def change() -> None:
             async with self._write_lock:

@@ -247,7 +247,7 @@ def _failure_reported(resource: StateMachineState, kind: FailureKind, detail: st
 def _failure_suspected(resource: StateMachineState) -> TransitionResult:
     """Start an is-alive check now.
 
-    If one is already running, repeat it afterwards, because it may have started before the failure.
+    If a check is already running, run another one afterwards: the first may have started before the failure.
     """
     if resource.phase is Phase.STARTING or (
         resource.phase is Phase.ONLINE and resource.polling is HealthCheckKind.IS_ALIVE

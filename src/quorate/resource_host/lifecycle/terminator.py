@@ -1,7 +1,7 @@
 """Terminate a resource by calling its type's `terminate` method, and retry until that succeeds.
 
-The type's other running methods are canceled first. A canceled method can still start a program before it exits. So if
-one is still running, `terminate` is called again afterwards.
+The type's other running methods are canceled first, but can still start a program before they return. So if such a
+method is still running, `terminate` is called once more after that method has returned.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class ResourceTerminator:
     async def run(self, may_force: Callable[[], bool], on_failure: Callable[[str], None]) -> None:
         """Call the resource type's `terminate` until the resource has stopped completely.
 
-        After several failures, kill its programs and remove its addresses directly, if `may_force()` is True. If the
+        After several failures, if `may_force()` is True, kill the resource's programs and remove its addresses. If the
         resource has still not stopped, call `on_failure` with the reason, and keep retrying.
         """
         cancelled = self._calls.interrupt()
@@ -68,7 +68,7 @@ class ResourceTerminator:
     async def _try_terminate(self, cancelled: list[asyncio.Task[Any]]) -> bool:
         """Call the type's `terminate`. Return True if all of the resource's programs and addresses are gone.
 
-        If a canceled call was still running, call `terminate` again after it has finished.
+        If any task in `cancelled` is still running, wait for that task and call `terminate` again.
         """
         with self._calls.tracked("terminate"):
             while True:
@@ -84,7 +84,7 @@ class ResourceTerminator:
                 await asyncio.wait(cancelled)
 
     async def _try_force_cleanup(self) -> bool:
-        """Directly kill the resource's programs and remove its addresses. Return True if it is then fully stopped."""
+        """Kill the resource's programs and remove its addresses. Return True if the resource is then fully stopped."""
         with self._calls.tracked("end by force"):
             try:
                 await self._force_cleanup()

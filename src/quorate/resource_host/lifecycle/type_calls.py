@@ -1,6 +1,6 @@
 """Call the methods of one resource's type: one at a time, and with a timeout.
 
-Only the method `terminate` does not wait for its turn: the running calls are canceled for it.
+The exception is `terminate`: the running calls are canceled, so that `terminate` can start immediately.
 """
 
 from __future__ import annotations
@@ -41,12 +41,12 @@ class ResourceTypeCaller:
         self._table.timeouts_s[self._resource_id] = self._timeout_s
 
     def close(self) -> None:
-        """Unregister the resource's call timeout from the watchdog thread, when the resource is closed."""
+        """Remove a closed resource's call timeout from the table that the watchdog thread checks."""
         self._table.timeouts_s.pop(self._resource_id, None)
 
     @contextlib.asynccontextmanager
     async def exclusive(self, name: str, *, pending: bool = False) -> AsyncIterator[None]:
-        """Hold the resource type's call lock for the `with` block, and have the watchdog thread time the call."""
+        """Serialize a call into the resource type: hold the lock in the `with` block, and monitor for a hang."""
         async with self._lock:
             with self.tracked(name, pending=pending):
                 yield

@@ -56,11 +56,11 @@ class Provider(ABC):
 
     @abstractmethod
     async def other_target(self) -> str:
-        """Describe the target to which the cloud routes the address, or return "" if that is this node."""
+        """Describe where the cloud currently routes the address. Return "" if it routes the address to this node."""
 
     @abstractmethod
     async def assign(self) -> None:
-        """Request that the cloud assign the address to this node. An accepted request may apply late or never."""
+        """Ask the cloud to assign the address to this node. Even an accepted request may take effect late or never."""
 
     async def traffic_problem(self) -> str:
         """Describe a cloud setting that blocks traffic to the assigned address, or return "" if there is none."""

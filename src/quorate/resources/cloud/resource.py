@@ -4,8 +4,8 @@ A separate IP Address resource configures the address on the node, and only whil
 routing can cause an outage, but never responses from two nodes. Cloud errors are reported, but leave the resource
 online.
 
-Stopping the resource makes no cloud request, so it cannot fail or take the address from the next owner. A previous
-owner's assignment request can still take effect late, so the current owner polls the cloud and corrects the routing.
+A stop sends no request to the cloud, so a stop can neither fail nor take the address from the next owner. An earlier
+request from the previous owner can still take effect late, so the current owner polls and corrects the routing.
 """
 
 from __future__ import annotations

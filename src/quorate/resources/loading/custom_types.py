@@ -67,7 +67,7 @@ def _registered_directory() -> Path:
 
 
 def _directories() -> list[Path]:
-    """Return the type directories that this user can read. Only root can read the registered types."""
+    """Return the readable directories with custom resource types. Only root can read the cluster-registered types."""
     return [
         directory
         for directory in (_registered_directory(), types_directory())
@@ -244,7 +244,7 @@ def _class_in_package(location: str) -> object:
 def _read_cached(name: str, version: str) -> ManifestResult:
     """Load a type in a subprocess, and cache the result. `version` is only part of the cache key.
 
-    Raise `_NoResponse`, which is not cached, if there is no response.
+    Raise `_NoResponse` if the subprocess does not respond. This failure is not cached.
     """
     del version
     return _run_reader(name)

@@ -1,4 +1,4 @@
-"""A subprocess that loads one resource type and prints its manifest. The daemon starts it (`custom_types`)."""
+"""A script that loads one custom resource type and prints its manifest. The daemon runs it as a subprocess."""
 
 from __future__ import annotations
 

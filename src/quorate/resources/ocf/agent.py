@@ -142,7 +142,7 @@ class OcfAgent(SandboxedService):
         """Run the agent's `stop` after the service's processes were killed. Raises ResourceProblem on failure.
 
         `stop` always runs, because `monitor` can miss leftovers such as an IP address. Set `may_use_disk` if the
-        service's files may be on a disk that is now unmounted: most agents' `stop` then proves nothing, so this raises.
+        service's disk may be unmounted. A successful `stop` is then unreliable, so this raises for most agents.
         """
         await self._open_sandbox()
         check_exit_code("stop", await self._call("stop"))
@@ -296,7 +296,7 @@ class OcfAgent(SandboxedService):
 
     @classmethod
     def _timeout_ms(cls, action: str, values: Mapping[str, PropertyValue]) -> int:
-        """Return an action's timeout. `promote` gets at least the `start` timeout, `demote` the `stop` timeout."""
+        """Return the timeout of an OCF action. The configured start and stop timeouts also cover promote and demote."""
         like = {"promote": "start", "demote": "stop"}.get(action, action)
         given = values.get(TIMEOUT_PROPERTIES.get(like, ""))
         if not isinstance(given, int):

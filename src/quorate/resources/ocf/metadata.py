@@ -1,8 +1,7 @@
 """Read the metadata of an OCF agent: its parameters and advised timeouts.
 
-An agent's `meta-data` action prints XML. It takes about 15 ms, and sometimes seconds, so the result is cached until the
-agent's file changes. Agents vary widely in how they write metadata. This parser accepts all agents in resource-agents
-4.12 and pacemaker 2.1.
+An agent's `meta-data` action prints XML. The action takes from 15 ms to several seconds, so the result is cached until
+the agent's file changes. The parser is lenient, and accepts all agents in resource-agents 4.12 and pacemaker 2.1.
 
 See the OCF resource agent API 1.0 and 1.1 (ClusterLabs, OCF-spec).
 """
@@ -34,7 +33,7 @@ class AgentLoadError(ValueError):
 
 
 class AgentParameter(LocalValue):
-    """One parameter of an OCF agent. `default` is only displayed, because the agent applies its defaults."""
+    """One parameter of an OCF agent. `default` is for display only: Quorate never passes it to the agent."""
 
     name: str
     description: str

@@ -82,14 +82,14 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def probe(self) -> str:
-        """Always return "" (nothing found), because a service that is already running here is the normal standby."""
+        """Return "" to report no stray service: a service that is already running here is this node's standby."""
         return ""
 
     # ---------------------------------------------------------------- standby
 
     @override
     async def has_data(self) -> bool:
-        """Return False: an OCF agent cannot tell if data exists. So the group's first owner becomes the primary."""
+        """Return False, because OCF agents cannot report if data exists. The group's first owner becomes primary."""
         return False
 
     @override
@@ -130,12 +130,12 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def fits(self) -> bool:
-        """Always report that the replica needs no rebuild: the agent must resync it, or forbid its promotion."""
+        """Return True, meaning that no rebuild is needed. The agent resyncs a replica itself, or blocks promotion."""
         return True
 
     @override
     async def position(self) -> ReplicaPosition | None:
-        """Return the replica's rank (when it last replicated, then its promotion score), or None if not promotable."""
+        """Return the replica's rank, or None if not promotable. Ranks compare by recency, then promotion score."""
         if self._monitor_task is None and not self._is_primary:
             await self._read_followed()  # before the first start, no replica has followed a primary
             return None if self._followed.until else ReplicaPosition(self.context.resource_id, (0, 0))
@@ -230,7 +230,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
-        """Record in the cluster database that the replicas on `members` are in sync, and return the position.
+        """Record in the cluster database that the nodes `members` are in sync. Return this replica's position.
 
         `copies` is ignored, because the agent decides when a write is acknowledged.
         """

@@ -47,7 +47,7 @@ def _for_start(settings: Settings) -> _ForStart:
 
 
 def split_reloadable(running: Settings, wanted: Settings) -> tuple[Settings, tuple[str, ...]]:
-    """Return the properties that can be applied by a reload, and the names of the changes that need a restart."""
+    """Return the part of `wanted` that a reload can apply, and the names of the settings that need a restart."""
     old, new = (
         {k: v for k, v in one.parameters.items() if k.lower() in TLS_SETTINGS_NEEDING_RESTART}
         for one in (running, wanted)

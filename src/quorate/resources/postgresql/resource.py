@@ -1,7 +1,7 @@
 """The resource type PostgreSQL: one primary, which clients use, and standbys on other nodes.
 
-A standby accepts read-only connections even while it has no primary, so that multi-host clients skip it. A new primary
-accepts no clients until its synchronous standbys have caught up, so no client builds on changes that could be lost.
+A standby accepts read-only connections even without a primary, so clients can see its role and try their next host. A
+new primary accepts no clients until its synchronous standbys have caught up, so clients see only durable data.
 
 The cluster assigns each promotion a new number, the *generation*, which becomes the timeline ID. Otherwise two nodes
 that were promoted independently would use the same timeline for different data. Before a failover, standbys are
@@ -456,7 +456,7 @@ class Postgresql(ReplicatedType):
     async def _start_as(self, promotion: Promotion) -> int:
         """Start a stopped server for a promotion, and return the timeline of its data.
 
-        It starts as primary if it already was the primary on the timeline `promotion.generation`, otherwise as standby.
+        Start as primary if the server already was the primary on timeline `promotion.generation`, else as standby.
         """
         await self._directories.require_usable(await self._reload_settings())
         await self._server.require_unused(self._server.settings)
@@ -496,7 +496,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
-        """Make each commit wait for `copies` of the standbys on the nodes `members`. Return the flush position."""
+        """Make each commit wait for `copies` synchronous standbys among the nodes `members`. Return the flush LSN."""
         try:
             await self._config.check()
             await self._sync_standbys.configure(members, copies)
@@ -611,10 +611,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the server accepts new connections and answers queries.
-
-        `FullDiskPolicy` handles a full disk.
-        """
+        """Return True if the server accepts new connections and answers queries."""
         if not self._server.running:
             await self._report_exit()
             return False

@@ -1,7 +1,7 @@
 """Validates a configuration with a dry run of PostgreSQL, without touching the database or a running server.
 
 The dry run starts a server in a directory that has only a copy of `pg_control`. The server loads its settings,
-extensions, certificates and access rules, and exits for lack of WAL. Without a database, only the settings are checked.
+extensions, certificates and access rules, and exits for lack of WAL. Before initdb, only the settings are checked.
 """
 
 from __future__ import annotations

@@ -41,14 +41,14 @@ function."""
 
 
 def password_rules(*passwords: str) -> tuple[str, ...]:
-    """Return the ACL rules that give a user exactly these passwords. They contain only hashes."""
+    """Return the ACL rules that give a user exactly these passwords. The rules contain only password hashes."""
     return ("resetpass", *(f"#{hashlib.sha256(password.encode()).hexdigest()}" for password in passwords))
 
 
 def acl_lines(
     clients: str, cluster: str, replicas: tuple[str, ...], *, clients_replicate: bool, client_functions: bool
 ) -> list[str]:
-    """Return the configuration lines that define the ACL users with these passwords."""
+    """Return the redis.conf lines that define the ACL users. `clients`, `cluster` and `replicas` are passwords."""
     allowed = (*ALLOWED_ADMIN_COMMANDS, *(REPLICATION_COMMANDS if clients_replicate else ()))
     denied = (*DENIED_COMMANDS, *(() if client_functions else FUNCTION_WRITE_COMMANDS))
     exceptions = (*(f"+{command}" for command in allowed), *(f"-{command}" for command in denied))
@@ -65,7 +65,7 @@ def acl_lines(
 
 
 class CredentialFiles:
-    """Writes and removes the certificate, key and password files of one Redis server. Only its user can read them."""
+    """Manages the certificate, key and password files of one Redis server, readable only by the server's OS user."""
 
     def __init__(self, resource_id: str) -> None:
         self._directory = RUN_DIRECTORY / resource_id

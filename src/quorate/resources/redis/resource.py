@@ -109,7 +109,7 @@ class Redis(ReplicatedType):
         return state.data
 
     async def _refuse_overwrite(self) -> NoReturn:
-        """Stop the server and raise, because Redis would silently overwrite its data with the primary's."""
+        """Stop the server and raise, to keep Redis from silently overwriting the local data with the primary's."""
         await self.offline()
         raise foreign_database_error(self._server.settings.data_directory)
 
@@ -156,7 +156,7 @@ class Redis(ReplicatedType):
 
     @override
     def details(self) -> ReplicaDetails:
-        """Return status details, which name the primary if this standby has been unable to reach it for a while."""
+        """Return the replica's status details, including a warning if its primary has been unreachable for a while."""
         primary = self._followed if self._is_standby else None
         if primary is None or running_time_s() - self._connected_s < CONNECT_STALL_TIMEOUT_S:
             return ReplicaDetails()
@@ -207,7 +207,7 @@ class Redis(ReplicatedType):
 
     @override
     async def fits(self) -> bool:
-        """Return False (needs a rebuild) only if the replica has no data. Otherwise Redis resyncs automatically."""
+        """Return True if the replica needs no rebuild. Any data is enough, because Redis resyncs automatically."""
         return self._server.running or await self._server.has_data()
 
     # ---------------------------------------------------------------- position

@@ -105,7 +105,7 @@ class Server:
         return await self._has_any(self.settings.data_directory, "appendonlydir")
 
     async def has_any_data(self, directory: str) -> bool:
-        """Return True if a directory has Redis data, even in a form that this type cannot use."""
+        """Return True if a directory has any Redis data, even in a format that Quorate cannot use."""
         return await self._has_any(directory, "appendonlydir", "dump.rdb")
 
     async def _has_any(self, directory: str, *names: str) -> bool:
@@ -157,7 +157,7 @@ class Server:
         return fault and f"Redis {fault}"
 
     async def _prepare(self) -> bool:
-        """Check the binaries and the data directory. Return False if old data still allows plaintext replication."""
+        """Check the binaries and the data directory. Return True if this dataset may replicate only over TLS."""
         result = await self._call(shell_command(PRESTART_SCRIPT, self.settings.data_directory))
         if result.exit_code == EXIT_NO_TLS_SUPPORT:
             raise CannotComeOnlineHere(
@@ -242,7 +242,7 @@ class Server:
         self._credentials = current
 
     async def require_tls_replication(self) -> None:
-        """Permanently disable unencrypted replication, which uses the clients' password. May raise CommandFailed."""
+        """Permanently disable plaintext replication, as it exposes the clients' password. May raise CommandFailed."""
         if self.is_secured:
             return
         if self.follows_plaintext:
@@ -411,7 +411,7 @@ class Server:
 
 
 def server_ports(settings: Settings) -> PortChecker:
-    """Return the addresses and ports on which the server must listen."""
+    """Return a checker for the addresses and ports on which the server must listen."""
     words = [word for entry in settings.listen_addresses for word in entry.split()]
     wildcards = {"*": ALL_IPV4, "::*": ALL_IPV6}
     hosts = {word: wildcards.get(word.removeprefix("-"), word.removeprefix("-")) for word in words}

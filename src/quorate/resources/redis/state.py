@@ -1,8 +1,8 @@
 """Tracks how recent a Redis server's data is, so that the newest replica can be promoted.
 
-The replication offset resets on each restart, so Quorate stores its own values: a dataset id, the *generation*
-(increased at each promotion), and the *mark* (increased about once a second while the data changes). They are kept in a
-Redis function, which is persisted and replicated with the data, but survives `FLUSHALL`.
+The replication offset resets on each restart, so Quorate stores a dataset id and two counters. The *generation*
+increases at each promotion. The *mark* increases about once a second while the data changes. A Redis function holds
+these values, because functions are persisted and replicated with the data, but survive `FLUSHALL`.
 
 If a client deletes or replaces the function, the primary writes it again. Until then, a server without the function
 reports only a lower bound of its position, so it is never preferred to a newer replica.
@@ -69,11 +69,11 @@ class RedisState(LocalValue, kw_only=True):
 
     @property
     def stamp(self) -> tuple[str, int, int]:
-        """Return (dataset id, generation, mark): the data's identity and version, as Quorate stored them in Redis."""
+        """Return the dataset id and the two version counters that Quorate has stored in Redis."""
         return self.data, self.generation, self.mark
 
     def is_valid_successor_of(self, previous: RedisState) -> bool:
-        """Return False if, with the same replication ID, the dataset id has changed or the version has decreased."""
+        """Return True if this is the same dataset at the same or a later version, or has a new replication ID."""
         return self.replid != previous.replid or (self.data == previous.data and self.stamp >= previous.stamp)
 
     def store_command(self) -> tuple[str, ...]:
@@ -85,7 +85,7 @@ class RedisState(LocalValue, kw_only=True):
 
 
 def parse_state(text: str) -> RedisState | None:
-    """Parse the output of the Redis function `quorate_state`. Return None if a client has replaced it."""
+    """Parse the output of the Redis function `quorate_state`. Return None if a client has replaced the function."""
     try:
         return _parse_state(text)
     except (ValueError, KeyError):
@@ -93,10 +93,10 @@ def parse_state(text: str) -> RedisState | None:
 
 
 def infer_lost_state(details: str, known: RedisState | None, stored_identity: str) -> RedisState | None:
-    """Estimate a server's state from its INFO output `details`, after Quorate's state function was deleted.
+    """Estimate a Redis server's state after a client has deleted the function in which Quorate stores that state.
 
-    The position is a lower bound. Return None if the server may have lost its data too. `known` is the last valid state
-    since the server started. `stored_identity` is the dataset id that was saved in the data directory.
+    The estimated position is a lower bound. Return None if the data may be lost too. `details` is the output of INFO,
+    `known` is the last valid state, and `stored_identity` is the dataset id saved in the data directory.
     """
     state = parse_state(f"{known.data if known else stored_identity} 0 0\n{details}")
     if state is None or (state.is_replica and not state.aof_enabled):

@@ -1,9 +1,8 @@
 """Migrates Redis replication from plaintext to TLS during a rolling upgrade (decision 0226).
 
-Under Quorate release 2, Redis replicates in plaintext, with the clients' password. Newer releases allow that only for a
-dataset that release 2 created, and only until the dataset is marked TLS-only. The primary sets the mark after a grace
-period without plaintext replicas. The mark is replicated and permanent, so an attacker cannot later obtain the password
-by blocking the TLS port.
+Under Quorate release 2, Redis replicates in plaintext, with the clients' password. Newer releases allow plaintext only
+for datasets from release 2. Once no replica has used plaintext for a minute, the primary marks the dataset TLS-only.
+The mark is replicated and permanent, so an attacker cannot force a downgrade by blocking the TLS port.
 """
 
 from __future__ import annotations
@@ -43,7 +42,7 @@ class TlsMigration:
         self._needed_s, self.plaintext_replicas = running_time_s(), 0
 
     async def check_primary(self) -> None:
-        """On the primary, make TLS mandatory once no replica has used plaintext for a while. Raise CommandFailed."""
+        """On the primary, require TLS once no replica has used plaintext for a minute. May raise CommandFailed."""
         if self._server.is_secured:
             return
         replicas = await self._server.send("CLIENT", "LIST", "TYPE", "replica")

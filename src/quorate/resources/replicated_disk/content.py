@@ -56,13 +56,13 @@ class DiskContent(LocalValue, kw_only=True):
 
     @property
     def usable_bytes(self) -> int:
-        """Return the disk's size minus DRBD's metadata, which takes one bit per block plus 36 KiB."""
+        """Return the disk's size minus the space that DRBD's metadata needs."""
         whole = self.size_bytes // BLOCK_BYTES
         return (whole - -(-whole // (8 * BLOCK_BYTES)) - 9) * BLOCK_BYTES
 
     @property
     def is_empty(self) -> bool:
-        """Return True if the disk has no signature (such as a file system's) and no DRBD data."""
+        """Return True if the disk has no DRBD data, file system, partition table or other known signature."""
         return not self.signatures and (self.metadata is None or self.metadata.ancestry.current == UUID_JUST_CREATED)
 
 
@@ -88,13 +88,13 @@ def disk_not_empty_error(content: DiskContent) -> str:
 def choose_resync(
     content: DiskContent, device: str, source: DrbdMetadata, *, has_failed: bool, takes_over: bool
 ) -> Literal["changes", "everything"]:
-    """Choose a partial (`changes`) or full (`everything`) DRBD resync of the local disk from `source`.
+    """Choose a partial (`changes`) or full (`everything`) DRBD resync of the local disk.
 
-    Raise CannotComeOnlineHere if the local disk is too small or must not be overwritten. `has_failed` is True after an
-    I/O error on the local disk, or an interrupted reset of its metadata.
+    `source` is the primary's metadata. `has_failed` is True after an I/O error on the local disk, or an interrupted
+    metadata reset. Raise CannotComeOnlineHere if the local disk is too small or must not be overwritten.
 
-    A partial resync is chosen only if DRBD's bitmap covers every block that differs. Left to itself, DRBD would trust
-    an incomplete bitmap, and would never resync a disk with unrelated data.
+    Choose a partial resync only if DRBD's bitmap covers every block that differs. DRBD's own choice is unsafe, because
+    DRBD trusts an incomplete bitmap.
     """
     if content.usable_bytes < source.size_bytes:
         raise CannotComeOnlineHere(

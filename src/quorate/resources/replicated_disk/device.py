@@ -22,7 +22,7 @@ class DrbdDevice(Protocol):
         ...
 
     def is_misconfigured(self) -> bool:
-        """Return True if the device is up with another backing disk or minor number than is now configured."""
+        """Return True if the running device's backing disk or minor number differs from the configuration."""
         ...
 
     def disk_hang(self) -> str:
@@ -42,11 +42,11 @@ class DrbdDevice(Protocol):
         ...
 
     async def prepare(self, identity: int, *, keeps_data: bool) -> None:
-        """Write the dataset id to the DRBD metadata, which is reset unless `keeps_data`. DRBD must be down."""
+        """Write `identity` to DRBD's metadata. Reset the metadata first unless `keeps_data`. DRBD must be down."""
         ...
 
     async def read_state(self) -> PersistedReplicaState:
-        """Read the replica's state file. After a disk error, the state is "failed": a write may be missing."""
+        """Read the replica's state file. Return "failed" if the backing disk has had an I/O error."""
         ...
 
     async def write_state(self, state: PersistedReplicaState) -> None:

@@ -54,7 +54,7 @@ class _StoredState(Value, frozen=True, kw_only=True):
 
 
 class KernelDrbdDevice(DrbdDevice):
-    """Controls one DRBD device. `settings` returns its configuration; `note` is the path of its state file."""
+    """Controls one DRBD device in the kernel, and keeps the replica's state in a local file."""
 
     def __init__(self, context: Context, settings: Callable[[], Settings], note: Path) -> None:
         self._context, self._current_settings, self._state_file = context, settings, note
@@ -288,7 +288,7 @@ MINOR_IN_USE_MESSAGE: Final = "is in use; set another minor. To take over an exi
 
 
 def drbd_version_error(text: str) -> str:
-    """Return why the DRBD version in /proc/drbd or modinfo output is unsupported, or "" if it is supported."""
+    """Return an error message if `text` (/proc/drbd or modinfo) shows no supported DRBD version, else ""."""
     found = re.search(r"^version:\s*([0-9.]+)", text, re.MULTILINE)
     if found is not None and found[1].startswith("8.4."):
         return ""
@@ -315,7 +315,7 @@ async def _in_kernel(work: Callable[[], None]) -> None:
 
 @cache
 def _disk_executor(disk: str) -> DiskExecutor:
-    """Return a disk's I/O thread, with a timeout. Otherwise a hung disk could get the whole process killed."""
+    """Return the executor that runs a disk's I/O with a timeout, so a hung disk cannot block the process."""
     return DiskExecutor(disk, PROGRAM_TIMEOUT_S)
 
 

@@ -45,7 +45,7 @@ async def check_node(context: Context, settings: Settings) -> tuple[NodeCheck, .
 
 
 def content_checks(content: DiskContent, settings: Settings, node: str) -> tuple[NodeCheck, ...]:
-    """Return the checks of the backing disk's size and contents."""
+    """Check the backing disk's size and contents, and return the results."""
     words = f"the disk {settings.device} can be used"
     if content.size_bytes < MIN_DISK_BYTES:
         return (_check("disk_usable", "device", words, f"it is smaller than {format_size(MIN_DISK_BYTES)}"),)

@@ -1,13 +1,11 @@
 """The state that a DRBD primary shares with its standby through the cluster database.
 
-The replica with the highest *position* is promoted, because it has every acknowledged write. Disk writes have no
-sequence numbers, so a position is (promotion generation, number of primary starts, rank). From low to high:
+The cluster promotes the replica with the highest *position*, because that replica has every acknowledged write. A
+position is the tuple (promotion number, number of primary starts, rank). The ranks, from low to high, are:
 
 - `RANK_STANDBY`: a standby that has been in sync since the primary last started.
 - `RANK_PRIMARY`: the primary, or a standby that was in sync when the primary stopped cleanly.
 - `RANK_AHEAD_OF_PRIMARY`: a standby that received writes after the primary's disk had failed.
-
-So a reachable previous primary is promoted again, unless it stopped cleanly or has lost its disk.
 """
 
 from __future__ import annotations
@@ -46,11 +44,11 @@ class PairState(Value, frozen=True, kw_only=True):
     invitation: ConnectionOffer | None = None
 
     def position_of(self, address: str, recorded: DiskPosition, *, has_diverged: bool) -> DiskPosition:
-        """Return the position that ranks the up-to-date DRBD replica at `address` for promotion.
+        """Return the position of the DRBD replica at `address`. The highest position wins a failover.
 
         `recorded` is the position that the replica saved when it was last primary. `has_diverged` is True if the
-        replica has blocks that its peer lacks. A standby with such blocks outranks the primary, whose disk must have
-        failed. The primary may have lost power before recording that failure.
+        replica has blocks that its peer lacks. A standby with such blocks outranks the primary, because only a failure
+        of the primary's disk can cause this difference.
         """
         if address != self.standby or self.position <= recorded:
             return recorded
@@ -61,7 +59,7 @@ class PairState(Value, frozen=True, kw_only=True):
         )
 
     def offer_without_resync(self, addresses: set[str], position: DiskPosition) -> ConnectionOffer | None:
-        """Return the parameters for connecting without a resync, or None unless both replicas are at `position`."""
+        """Return the DRBD connection parameters if both replicas are in sync at `position`, or else None."""
         found = self.invitation
         if found is None or found.ancestry is not None or {found.source, found.target} != addresses:
             return None

@@ -49,7 +49,7 @@ class DiskReplica(ReplicatedType):
 
     @override
     async def position(self) -> ReplicaPosition | None:
-        """Return the position that ranks this DRBD replica for promotion, or None if its disk is not up to date."""
+        """Return this replica's replication position, or None if its disk is not up to date."""
         found = await self._own_position()
         self._must_start_alone = (
             found is not None and self._primary_position is None and self._in_sync_offer(found) is None
@@ -94,10 +94,10 @@ class DiskReplica(ReplicatedType):
         return self._problem or self.device.disk_hang()
 
     async def _status_of_primary(self) -> DrbdStatus:
-        """Return the primary's DRBD status. Report a broken device or disk, and raise ResourceFailed.
+        """Return the primary's DRBD status. If the device or disk is broken, report that and raise ResourceFailed.
 
-        Raising keeps the caller from reporting the standby as lost. The cluster would then consider only the broken
-        primary in sync, and the standby could not take over.
+        Without the exception, the caller would report the standby as lost. The cluster would then mark the standby as
+        out of sync, and could not fail over to it.
         """
         status, hang = self.device.status(), self.device.disk_hang()
         if hang and status is not None and status.is_in_sync and not self._is_standalone:  # the standby has every write
@@ -114,7 +114,7 @@ class DiskReplica(ReplicatedType):
         raise ResourceFailed(reason)
 
     async def _record_disk_failure(self, status: DrbdStatus) -> None:
-        """Record a disk failure in the state file, unless the primary ran alone and so has the only current data."""
+        """Mark this replica as failed in its state file, unless it has the only up-to-date copy of the data."""
         if not self._is_standalone or status.peer_disk == "UpToDate":
             await self.device.write_state("failed")
 

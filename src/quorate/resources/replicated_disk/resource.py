@@ -1,9 +1,9 @@
-"""The resource type Replicated Disk (DRBD). Decision 0267 gives the reasons for these rules.
+"""The resource type Replicated Disk (DRBD). It follows these safety rules (decision 0267):
 
 1. A primary that loses its standby suspends I/O until the cluster has recorded the standby as out of sync.
-2. Each DRBD shared secret is used once. So a lost standby rejoins only through `rebuild`, while marked out of sync.
-3. A connection is always dropped without notifying the peer.
-4. Before its promotion, a replica raises its *position*, the value that ranks replicas in a failover (see `pair`).
+2. Each DRBD shared secret is used once, so a disconnected standby can rejoin only through a resync (`rebuild`).
+3. A node always drops a DRBD connection without notifying the peer.
+4. Before a replica is promoted, it records a higher replication position, to outrank its peer in a failover.
 5. A replica whose disk has failed cannot be promoted until it has completed a full resync.
 """
 
@@ -39,7 +39,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check DRBD, and that the disk is empty, unused and the same size as the peer's."""
+        """Check that DRBD is usable, and that the disk is empty, unused and the same size as the peer's."""
         return await node_checks.check_node(self.context, self.read_settings(Settings))
 
     # ---------------------------------------------------------------- initial data
@@ -128,7 +128,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
-        """Let the primary write without its standby only if `copies` is 0. Return its replication position."""
+        """Require the standby to confirm each write, unless `copies` is 0. Return the primary's position."""
         status = await self._status_of_primary()
         assert self._primary_position is not None
         self._allow_standalone(not copies)
@@ -156,7 +156,7 @@ class ReplicatedDisk(DiskStandby):
         return {}
 
     async def _record_standby(self, peer: Replica, *, is_in_sync: bool) -> Mapping[str, tuple[int, ...]]:
-        """Unpublish the connection parameters. If the standby is in sync, store and return its position."""
+        """Withdraw the DRBD connection offer. If the standby is in sync, store and return its position."""
         assert self._primary_position is not None
         if not is_in_sync:
             await self._write_pair(replace(self._pair or PairState(), invitation=None))
@@ -192,7 +192,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def offline(self) -> None:
-        """Demote the DRBD device and take it down. Record an in-sync standby as equally fit for promotion."""
+        """Demote the DRBD device and take it down. Record that an in-sync standby has all the data."""
         if self._primary_position is not None:
             await self._demote()
             status, peer = self.device.status(), self._peer

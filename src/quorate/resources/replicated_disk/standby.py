@@ -41,7 +41,7 @@ class DiskStandby(DiskReplica):
 
     @override
     async def fits(self) -> bool:
-        """Return False if this standby needs a resync, because its disk is stale or the primary went on alone."""
+        """Return False if this standby needs a resync: its disk is stale, or it has missed writes."""
         if self._is_rebuilt:  # the cluster must learn of each rebuild before it orders the next one
             self._is_rebuilt = False
             return True

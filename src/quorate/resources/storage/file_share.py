@@ -1,11 +1,10 @@
 """The base class of resource types that export a directory of a shared disk over NFS or SMB.
 
-Each share has its own server, which starts before the group's virtual IP is added and stops after it is removed. So a
-client that reaches the virtual IP always finds a server. Several servers on one node can use the same port if each
-binds only its own virtual IP.
+Each share has its own server. The server starts before the group's virtual IP is added, and stops after the IP is
+removed. So a client that reaches the IP always finds a server.
 
-The server's persistent state is on the shared disk. The configuration file is kept off that disk, because the server
-runs as root and NFS clients can reach files outside the exported directory.
+The server's persistent state is on the shared disk, but its configuration file is not. NFS clients can reach any file
+on that disk, and must not be able to reconfigure a server that runs as root.
 """
 
 from __future__ import annotations
@@ -146,7 +145,7 @@ class FileShare(SandboxedService):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the file server responds. While the node lacks the virtual IP, only check the port."""
+        """Return True if the file server responds. Without the virtual IP, only check that the server listens."""
         if self._sandbox is None:
             return False
         if not self._sandbox.running:

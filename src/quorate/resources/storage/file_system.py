@@ -1,12 +1,12 @@
-"""The resource type File System: a mount that moves with its group (behaviours 04 §9.3, Physical Disk).
+"""The resource type File System: a mount that moves with its group (behaviours 04 §9.3).
 
-Two writers would corrupt the disk. So when a node's lease expires, the node's supervisor process (the sentinel) blocks
-all writes. Other nodes cannot verify that, so the group fails over only once an unreachable owner is confirmed to be
-off (decision 0063).
+Two writers would corrupt the disk. So when a node's lease expires, the node's supervisor process blocks all writes to
+the disk. A network file system (NFS, SMB, SFTP) is force-unmounted instead.
+
+Other nodes cannot verify that an unreachable owner has stopped writing. So the group fails over only after that owner
+is confirmed to be powered off (decision 0063).
 
 A disk with SCSI-3 reservations also rejects writes from other machines (decision 0172).
-
-Writes to a network file system (NFS, SMB, SFTP) cannot be blocked, so the sentinel force-unmounts it instead.
 """
 
 from __future__ import annotations

@@ -175,7 +175,7 @@ class LvmVolumeGroup(ResourceType):
             self.context.log(f"only linear and striped logical volumes are activated, but not {words}", level="warning")
 
     async def _claim(self, report: _Report) -> None:
-        """Register the disks as used by this resource, skipping missing ones. May raise ResourceProblem."""
+        """Register the volume group's available disks as used by this resource. May raise ResourceProblem."""
         try:
             await self.context.mounts.claim([disk.pv_name for disk in report.pv if disk.pv_name.startswith("/")])
         except DeviceMissing as problem:
@@ -211,7 +211,7 @@ class LvmVolumeGroup(ResourceType):
     async def terminate(self) -> None:
         """Deactivate the logical volumes.
 
-        Without a lease, LVM cannot be run, so the volumes stay active but unused until the next `online`.
+        If the node has lost its lease, it may not run LVM commands. The volumes then stay active, but unused.
         """
         try:
             await self.offline()
@@ -258,7 +258,7 @@ class LvmVolumeGroup(ResourceType):
             raise ResourceFailed(f"{command} {' '.join(arguments)} {result.words}: {' '.join(result.output.split())}")
 
     async def _call(self, *arguments: str, with_errors: bool = False) -> CallEnd:
-        """Run LVM in a temporary sandbox, which is killed if the lease expires."""
+        """Run an LVM command. The command is killed if the node's lease expires."""
         program = Program(
             arguments=shell_command(LVM_SCRIPT if with_errors else QUIET_LVM_SCRIPT, *arguments),
             user="",

@@ -3,8 +3,8 @@
 The server is nfs-ganesha, which runs in user space. Unlike the kernel's NFS server, it can be killed, so that the disk
 can be unmounted immediately.
 
-The server records on the shared disk which clients have open files. After a failover, these clients get a grace period
-to reclaim their files and locks. No other files can be opened during the grace period.
+The server records on the shared disk which clients have open files. After a failover, these clients reclaim their files
+and locks during the NFSv4 grace period. No other files can be opened during that period.
 """
 
 from __future__ import annotations
@@ -136,7 +136,7 @@ EXPORT {{
 
 
 def _flusher_setting() -> str:
-    """Return the config line that nfs-ganesha 6 needs in a container, or "" if this version lacks the option."""
+    """Return the `allow_set_io_flusher_fail` config line, or "" if nfs-ganesha lacks that option."""
     name, program = "allow_set_io_flusher_fail", shutil.which("ganesha.nfsd")
     return f"{name} = true;" if program and name.encode() in Path(program).read_bytes() else ""
 

@@ -204,7 +204,7 @@ def _changed_options(wanted: NewFenceDevice, before: NewFenceDevice | FenceDevic
 
 
 def _parse_parameters(text: str) -> tuple[dict[str, str], tuple[Problem, ...]]:
-    """Parse fence agent parameters (NAME=VALUE). Secrets are errors, because they have their own form field."""
+    """Parse fence agent parameters (NAME=VALUE). Reject secret ones, which have their own form field."""
     try:
         words = shlex.split(text)
     except ValueError:  # the user is still typing a quoted value

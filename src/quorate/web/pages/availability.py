@@ -22,7 +22,7 @@ class AvailabilityRow(LocalValue):
 
 
 class AvailabilityPage(LocalValue):
-    """One page of groups for a month, lowest availability first."""
+    """One page of the table of group availability in a month, lowest availability first."""
 
     month: str
     previous_month: str

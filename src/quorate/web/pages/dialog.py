@@ -171,7 +171,8 @@ def _undo_dialog_path(kind: ObjectKind, name: str, verb: str, action: Action, su
 def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
     """Return the dialog for an action on several groups, or None if the action or selection is invalid.
 
-    The form field `group` lists the groups. With the verb `move-back`, the field `to` names one node per group.
+    The form field `group` lists the groups. To undo a move (`move-back`), the field `to` lists each group's target
+    node.
     """
     names, is_back = tuple(filter(None, form.get("group", "").split(","))), verb == MOVE_BACK_ACTION
     verb = "move" if is_back else verb
@@ -244,7 +245,7 @@ def changed_settings(kind: str, known: Sequence[PropertyView], texts: Mapping[st
 
 
 def setting_field(kind: str, known: PropertyView, text: str) -> FormField:
-    """Return the form field for a property that all objects of this kind have, filled with `text`."""
+    """Return the form field for the setting `known`, filled with `text`."""
     definition, low, high = setting_definition(kind, known.name), known.minimum, known.maximum
     named = tuple(word for _, word in definition.named_numbers) if definition is not None else ()
     choices, limits = known.choices or (("yes", "no") if known.kind == "boolean" else ()), ""

@@ -72,7 +72,7 @@ class NetworksPage(LocalValue):
 def networks_page(summary: ClusterSummary, found: HeartbeatPathMatrix, params: Mapping[str, str]) -> NetworksPage:
     """Return the content of the networks page.
 
-    `params` can select one path with `from`, `to` and `over`. The default is the path with the highest packet loss.
+    The query parameters `from`, `to` and `over` select the network path to detail. The default is the lossiest path.
     """
     down = {node.name for node in summary.status.nodes if node.state == "down"}
     made = _matrices(found, down)

@@ -1,7 +1,7 @@
 """Cursor-based pagination of long lists.
 
-A page's URL has one cursor for each earlier page: the name of that page's last object. So page boundaries stay fixed
-when objects are created or deleted.
+A cursor is the name of the last object on a page. A page's URL holds the cursors of all earlier pages. So page
+boundaries stay fixed when objects are created or deleted.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class PageLinks(LocalValue):
 def page_links(path: str, query: Sequence[tuple[str, str]], last: str) -> PageLinks:
     """Return the pagination links for a page with this path and query.
 
-    `last` is the last object on the page, or "" if this is the last page.
+    `last` is the name of the last object on the page, or "" if no page follows.
     """
     kept = [(name, value) for name, value in query if name != CURSOR_PARAMETER]
     before = [(name, value) for name, value in query if name == CURSOR_PARAMETER]

@@ -1,4 +1,4 @@
-"""Results of the preflight checks that the service wizard shows next to each setting."""
+"""Preflight check results, shown next to each setting in the wizard that creates a service."""
 
 from __future__ import annotations
 

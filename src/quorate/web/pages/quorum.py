@@ -38,7 +38,7 @@ class QuorumPage(LocalValue):
 
 
 def quorum_page(found: QuorumView, what_if: QuorumWhatIfResponse | None) -> QuorumPage:
-    """Return the content of the quorum page. `what_if` tells whether a majority remains without some voters."""
+    """Return the content of the quorum page. `what_if` is the result of simulating the loss of some voters."""
     voting = sorted((one for one in found.voters if one.votes), key=lambda one: (not one.up, one.name))
     losses = found.further_losses
     if losses < 0:

@@ -139,7 +139,7 @@ def _button_for_setting(noun: str, name: str, setting: str, values: Sequence[str
 def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tuple[Remedy, ...]:
     """Return suggested fixes that would give a group another node to fail over to.
 
-    `since` holds the time at which each node entered its current state.
+    `since` maps each node name to the formatted time at which the node entered its current state.
     """
     remedies = list[Remedy]()
     limited = list[str]()

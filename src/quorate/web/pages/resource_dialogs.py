@@ -1,6 +1,6 @@
 """The dialogs that add a resource to a group, and that change a resource.
 
-Both show the resource type's settings except secrets, which are set with the CLI so that no browser stores them.
+The dialogs omit secret settings, so that no browser stores them. Users set secrets with the CLI.
 """
 
 from __future__ import annotations
@@ -149,7 +149,7 @@ def _node_text(current: Mapping[str, PropertyValue]) -> str:
 def _changed_node_values(
     chosen: TypeView | None, text: str, current: Mapping[str, PropertyValue]
 ) -> dict[str, PropertyValue]:
-    """Parse the per-node overrides (NAME@NODE=VALUE) in `text`. Return the changed ones, with None if removed."""
+    """Parse the per-node overrides (NAME@NODE=VALUE) in `text`. Return the changes; None means removed."""
     try:
         words = shlex.split(text)
     except ValueError:  # the user is still typing a quoted value

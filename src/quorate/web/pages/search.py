@@ -62,7 +62,7 @@ def find_page(text: str) -> str:
 def split_settings_query(status: ClusterStatus, text: str) -> tuple[SearchResult | None, str]:
     """Split a search text into the object that it names (or None) and the remaining words.
 
-    `web priority` searches the settings of the object `web`. A text that names no object searches the cluster's.
+    For example, `web priority` gives the object `web` and the text `priority`.
     """
     words = text.split()
     objects = _objects_by_name(status)

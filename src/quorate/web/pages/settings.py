@@ -104,7 +104,7 @@ def format_value(value: PropertyValue, unit: str = "") -> str:
 
 
 def setting_definition(kind: str, name: str) -> PropertyDefinition | None:
-    """Return the definition of a property that all objects of this kind have, or None if it is unknown."""
+    """Return the definition of the setting `name` for an object kind such as "group", or None if unknown."""
     return find_common_property(PROPERTY_SCHEMAS[kind].settable, name) if kind in PROPERTY_SCHEMAS else None
 
 

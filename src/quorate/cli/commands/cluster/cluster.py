@@ -292,7 +292,7 @@ def destroy(session: Session, yes: bool) -> None:
 def finish_after_shutdown(session: Session, changed: ChangeResponse, done: str, begun: str) -> NoReturn:
     """Report the result of stopping or destroying the cluster, and exit.
 
-    With --wait, first wait until the node that served the request has stopped. A node cannot report its own stop.
+    With --wait, first poll until the node that served the request has stopped, because it cannot report that itself.
     """
     if session.wait_s is None or changed.outcome == "pending":
         session.finish(changed, done, begun)

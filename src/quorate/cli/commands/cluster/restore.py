@@ -93,7 +93,7 @@ def restore(
 
 
 def _without_unused_entries(backup: Backup) -> bytes:
-    """Strip the backup to what a restore reads, because its change history can be long."""
+    """Return the backup without the entries that a restore does not read, such as the long change history."""
     from quorate.control.backup.restore_contents import restorable_entries
     from quorate.wire.backup_archive import serialize_entries, sha256_hex, write_archive
 

@@ -1,6 +1,6 @@
 """The `quorate witness` commands, which make this machine a witness host.
 
-A witness host is not a node, but has a quorum vote in one or more clusters (`node.witness.witness_host`).
+A witness host is a machine that has a quorum vote in one or more clusters, but runs no resources.
 """
 
 from __future__ import annotations

@@ -43,7 +43,7 @@ def import_(session: Session, source: str, file: str) -> None:
 
 
 def manifest_or_reason(type_name: str) -> Manifest | str:
-    """Return the manifest of a resource type, or the reason why this machine cannot use the type."""
+    """Return the manifest of a resource type, or an error message if this machine cannot load the type."""
     from quorate.resources import UnknownType, find_manifest
 
     try:

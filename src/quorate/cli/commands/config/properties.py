@@ -98,7 +98,7 @@ def _values(session: Session, kind: str, name: str, given: list[str]) -> dict[st
 
 
 def properties_page(found: PropertyList, *, wsfc: bool) -> Page:
-    """Format one table of properties per object. With `wsfc`, add their Windows Failover Clustering names."""
+    """Format one table per object. With `wsfc`, also show each property's name in Windows Server clusters."""
     return Page(
         tuple(
             Section(

@@ -1,4 +1,4 @@
-"""The command `quorate explain`, which shows why an object is in its state and what would help."""
+"""The command `quorate explain`, which shows the reasons for the state of a group, node or resource."""
 
 from __future__ import annotations
 

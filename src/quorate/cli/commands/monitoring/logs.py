@@ -80,7 +80,7 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
 
 
 def _read(session: Session, cursors: dict[str, str], limit: int) -> ResourceLog:
-    """Fetch and merge the new log lines of resources. `cursors` holds each one's log position, and is updated."""
+    """Fetch and merge new log lines. `cursors` maps resource names to log positions, and is updated."""
     lines, silent = list[LogLine](), set[str]()
     for name, after in cursors.items():
         query = {"limit": str(limit), **({"after": after} if after else {})}

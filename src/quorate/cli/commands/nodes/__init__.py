@@ -1,1 +1,1 @@
-"""Commands for nodes, their checks, fence devices and networks."""
+"""Commands that manage nodes, node health checks, fence devices and networks."""

@@ -243,7 +243,7 @@ def check(session: Session, name: str) -> None:
 
 
 def _parameters(given: tuple[str, ...]) -> dict[str, str]:
-    """Parse the `--set` options. Raise Refused for a secret, because all users can read command lines."""
+    """Parse the `--set` options. Raise Refused if one holds a secret: all users can read command lines."""
     found = parse_pairs("--set", given)
     if secrets := [name for name, value in found.items() if value and is_secret_name(name)]:
         raise Refused([error("secret_in_arguments", property=name) for name in secrets])

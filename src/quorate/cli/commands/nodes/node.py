@@ -1,4 +1,4 @@
-"""The `quorate node` commands. Those that act on the local machine are in `this_machine`."""
+"""The `quorate node` commands, except those for the local machine, which are in module `this_machine`."""
 
 from __future__ import annotations
 
@@ -312,7 +312,7 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
 
 
 def _is_evicted() -> bool:
-    """Return True if this machine's files show that its node was evicted. No daemon is left to ask then."""
+    """Return True if the local node has been evicted: it has stopped, and its identity file is gone."""
     file_paths = FilePaths.from_environment()
     return not file_paths.identity.exists() and not is_locked(file_paths.sentinel_lock)
 

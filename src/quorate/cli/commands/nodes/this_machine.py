@@ -144,7 +144,7 @@ def run(root: str, prevent_quorum: bool, can_restart: bool) -> None:
 def _check_installation(root: Path) -> dict[str, str]:
     """Validate the node's settings and files, and return environment variables for the daemon.
 
-    Raise Refused if the settings or files are invalid. Otherwise the daemon would fail and be restarted forever.
+    Raise Refused if the settings or files are invalid, to prevent an endless restart loop of the daemon.
     """
     from quorate.node.config.integrity import check_files
     from quorate.node.etcd.release_check import ETCD_VERSION_ENV_VAR, check_etcd_of_node

@@ -168,7 +168,7 @@ def validate(
 
 
 def _has_endpoints(endpoint: str) -> bool:
-    """Return True if a cluster endpoint is known. Raise NoConnection if the choice of cluster is unclear."""
+    """Return True if a cluster endpoint is known. Raise NoConnection if the cluster is ambiguous."""
     try:
         return bool(find_endpoints(endpoint))
     except NoConnection as failure:
@@ -178,7 +178,7 @@ def _has_endpoints(endpoint: str) -> bool:
 
 
 def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[RunningCluster, tuple[str, ...]]:
-    """Return the running cluster, and the paths that a new node must reach: `storage` and the quorum storage."""
+    """Return the running cluster, and the paths that a new node needs: `storage` plus any quorum storage."""
     file_paths = FilePaths.from_environment()
     try:
         key = file_paths.heartbeat_key.read_bytes()[:MAC_KEY_BYTES]
@@ -202,9 +202,9 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
 async def _wait_for(
     count: int, storage: tuple[str, ...], cluster: RunningCluster | None, *, reserve: bool
 ) -> Measurements:
-    """Print a command for the user to run on `count` other machines, wait for them, and take the measurements.
+    """Wait until `count` other machines have connected, and then collect their validation data.
 
-    Listen on the web console's port. A running node already uses that port, so there use the heartbeat port, over TCP.
+    Print the command that the user must run on those machines.
     """
     from quorate.node.validation.facts import reachable_addresses
     from quorate.node.validation.initiator import measure_machines

@@ -132,7 +132,7 @@ def group_dependencies_page(found: GroupDependencies) -> Page:
 
 
 def impact_lines(found: OfflineImpactView) -> list[str]:
-    """Describe which resources would go offline together with a resource, and which would stay online."""
+    """Format which resources would go offline together with a given resource, and which would stay online."""
     head = f"if resource {found.resource} goes offline"
     if found.assumed:
         head += " while its whole group is online (the resource is not online now)"

@@ -1,6 +1,6 @@
 """The commands `quorate resource create`, `set` and `copy`.
 
-Each property that all resources have is an option of its own. Type-specific properties are set with `--set`.
+Properties common to all resources have their own options. Type-specific properties are set with `--set`.
 """
 
 from __future__ import annotations

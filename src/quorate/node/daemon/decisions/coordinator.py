@@ -1,8 +1,7 @@
-"""Decide which node runs each group. This code runs only on the coordinator (the cluster's leader node).
+"""Decide which node runs each group. This code runs only on the coordinator, the cluster's leader.
 
-The placement of one group depends on that of the others. etcd can still apply a transaction that has timed out, so each
-transaction fails if another one has changed any placement first (design §4 rule 14). `core.failover` has the placement
-rules.
+Placements depend on each other, and etcd may still apply a transaction after a timeout. So each transaction succeeds
+only if no placement has changed since the decision (design §4, rule 14). `core.failover` has the placement rules.
 """
 
 from __future__ import annotations
@@ -70,9 +69,9 @@ class Coordinator:
         self.next_check_s = self._next_maintenance_end_s = None
 
     def assign(self, touched: set[str]) -> tuple[CommitRequest | None, list[AssignmentDecided], set[str]]:
-        """Decide the placement of the changed groups in `touched`.
+        """Decide on which nodes the changed groups run. `touched` holds the IDs of these groups.
 
-        Return the etcd transaction (None if nothing changes), the decisions in it, and the groups to check again.
+        Return a tuple: the etcd transaction or None, the new assignments, and the groups to check again.
         """
         view, wall_s = self._view, self._wall_s()
         coordinator = view.authority.coordinator
@@ -177,10 +176,9 @@ class _Transaction:
 
 
 class NodeUptimeTracker:
-    """Tracks when this node, as the cluster's leader, first saw each node as up or joining.
+    """Tracks when the coordinator (the cluster's leader) first saw each node as up or joining.
 
-    Some placement delays are counted from these times (`core.view.decision_time`). After a leader change, the delays
-    start over, which is safe.
+    Some delays in group placement count from these times. A new coordinator restarts the delays, which is safe.
     """
 
     def __init__(self) -> None:

@@ -247,7 +247,7 @@ class LocalGroupManager:
         return False
 
     def _starting_here(self) -> int:
-        """Return how many groups are starting on this node. Without `start_limit`, skip counting and return 0."""
+        """Return the number of groups that are starting on this node, or 0 if no `start_limit` is set."""
         if not self._view.cluster_spec.start_limit:
             return 0
         begun = (self.runs[other] for other in self._begun if other in self.runs and other != CORE_GROUP_ID)
@@ -256,7 +256,7 @@ class LocalGroupManager:
     def _resume(self, run: GroupController, assignment: Assignment, now: float) -> None:
         """After a daemon restart, restore the group's state from its last status record.
 
-        If the group was reassigned or the whole node restarted since, restore only the start and stop durations.
+        If that record predates a reassignment or a node restart, restore only the measured start and stop durations.
         """
         written = self._view.facts.get((self.node, run.group))
         previous = (written.record.incarnation, written.record.number) if written is not None else None
@@ -316,9 +316,9 @@ class LocalGroupManager:
         return [GroupStateChanged(group, online)]
 
     def prepare(self, group: str) -> list[Output]:
-        """Return a hint that lets a group's resources prepare, if the group may soon start on this node.
+        """Return a `PrepareGroup` command if the group may soon start on this node, or else an empty list.
 
-        That is the case during a move to this node, or if this node would replace an owner that seems to have failed.
+        A start is likely if the group is moving here, or if this node is the failover target of a suspected owner.
         """
         known = self._view.assignments.get(group)
         spec = self._view.groups.get(group)

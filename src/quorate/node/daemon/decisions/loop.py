@@ -145,7 +145,7 @@ class DaemonStateMachine:
     def on_full_read(self, position: StorePosition, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
         """Load a full read of etcd into the cache. If `sent_at` is given, the read also renews the lease.
 
-        That saves a second read, for which a restarted daemon in a single-node cluster has no time (design §4 rule 3).
+        In a single-node cluster, a restarted daemon's lease could expire before a second read (design §4, rule 3).
         """
         items = tuple(items)
         self.view.reset(position, items)
@@ -225,9 +225,10 @@ class DaemonStateMachine:
         self.membership.can_host = ready and self._keys_known
 
     def update_keys(self, *, known: bool) -> None:
-        """Record whether this node has checked its peers for newer cluster keys.
+        """Record whether this node has asked its peers for newer cluster keys.
 
-        The node does not join before that check: with outdated keys, it could join an evicted machine's cluster.
+        The node joins only after asking, because evicted machines still know the old keys and could pose as the
+        cluster.
         """
         self._keys_known = known
         self.membership.can_host = known and self._shared_host_ready
@@ -264,8 +265,8 @@ class DaemonStateMachine:
     def on_command_not_sent(self, spec: ResourceSpec, why: str) -> None:
         """Record that a delayed command to start a resource was dropped.
 
-        The resource becomes failed if `why` has an error message, and offline otherwise. An unknown state stays
-        unknown.
+        `why` is an error message or "". With an error, the resource is marked as failed, otherwise as offline. A
+        resource in an unknown state is left unchanged.
         """
         run = self.runs.get(spec.group)
         resource_run = run.resources.get(spec.id) if run is not None else None
@@ -370,7 +371,7 @@ class DaemonStateMachine:
         return self._due is not None and self._due <= now
 
     def _has_nothing_to_do(self, report: Report, now: float) -> bool:
-        """Return True if the daemon is idle. Otherwise it needs a step in every heartbeat interval."""
+        """Return True if the daemon is idle, so that `step` need not run in every heartbeat interval."""
         view, authority = self.view, self.view.authority
         return (
             self.is_up

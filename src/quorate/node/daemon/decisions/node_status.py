@@ -45,9 +45,9 @@ def connectivity_status_request(
     not_hearing_us: frozenset[int],
     duplicate_nodes: tuple[int, ...],
 ) -> CommitRequest | None:
-    """Build the transaction that publishes whose heartbeats arrive on each network, or None if none is needed.
+    """Build the transaction that publishes which peers this node hears on each network, or return None.
 
-    `not_hearing_us` are the peers whose heartbeats arrive, but that report not receiving this node's.
+    None means that no write is needed. `not_hearing_us` holds the peers that this node hears, but that do not hear it.
     """
     member = view.authority.members.get(node)
     networks = {known.record.name: known.record.id for known in view.networks.values()}

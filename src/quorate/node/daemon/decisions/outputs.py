@@ -64,7 +64,7 @@ class PrepareGroup(LocalValue):
 
 
 class ConnectToHost(LocalValue):
-    """A request that the daemon connect to a single-resource host process that has not reported yet."""
+    """A command for the daemon: connect to a resource's dedicated host process to learn its state."""
 
     host: str
 

@@ -81,7 +81,7 @@ class ReplicaManager:
         """Until when the primaries wait for replicas to reconnect, in seconds since boot."""
 
     def on_resume(self, now: float, frozen: Collection[str]) -> None:
-        """Record that the node has regained its lease: the `frozen` groups resumed, and other replicas are dead."""
+        """Record that the node has regained its lease. Only replicas of the `frozen` groups have survived."""
         self._reconnect_until = now + STANDBY_RECONNECT_GRACE_S
         for resource in list(self._steps):
             known = self._view.resources.get(resource)
@@ -89,7 +89,7 @@ class ReplicaManager:
                 del self._steps[resource]
 
     def reconnect_deadline(self, now: float) -> float | None:
-        """Return until when primaries wait for standbys to reconnect after a lease loss, or None if that is over."""
+        """Return the end of the grace period for standbys to reconnect after a lease loss, or None if over."""
         return self._reconnect_until if now < self._reconnect_until else None
 
     def on_report(self, resource: str, state: ReplicaState) -> None:
@@ -277,7 +277,7 @@ class ReplicaManager:
                 yield wanted
 
     def _unconfirmed(self, resource: str, state: ReplicaState) -> PendingSyncSetting | None:
-        """Return the last synchronous replication setting sent to the primary if it is unconfirmed, else None."""
+        """Return the synchronous replication setting that the primary has yet to confirm, or None."""
         number, setting = self._orders.get(resource, (-1, None))
         return PendingSyncSetting(setting=setting) if state.order != number else None
 
@@ -305,7 +305,7 @@ class ReplicaManager:
     ) -> Mapping[int, ReplicationPosition]:
         """Return the replication positions of the primary's in-sync standbys, by node.
 
-        A standby that is being removed is left out only once all remaining standbys are in sync.
+        A standby that is being removed stays in the result until all the other standbys are in sync.
         """
         # A resync can finish before its node has recorded that. If the primary were lost then, it could not take over.
         statuses = replica_statuses(self._view, spec.id)
@@ -319,7 +319,7 @@ class ReplicaManager:
     # ---------------------------------------------------------------- the store
 
     def _record_request(self, spec: ResourceSpec, record: ReplicationRecord) -> CommitRequest:
-        """Build the transaction for a replication record. It fails if the assignment or membership has changed."""
+        """Build the write of a replication record. It fails after a reassignment or membership change."""
         view, key, place = self._view, keys.REPLICATION + spec.id, keys.ASSIGNMENT + spec.group
         guards = (
             KeyUnchanged(keys.member_key(self._node), view.authority.members[self._node].revision),

@@ -44,7 +44,7 @@ class DataOrigin(Value, frozen=True, kw_only=True):
 
 
 class DataDirectoryReplacer:
-    """Replaces PostgreSQL's data directory with one that the administrator supplies. May raise ResourceProblem."""
+    """Replaces PostgreSQL's data directory with a restored or supplied one. Methods may raise ResourceProblem."""
 
     def __init__(self, directories: DirectoryManager, server: Server) -> None:
         self._directories, self._server = directories, server
@@ -105,8 +105,8 @@ class DataDirectoryReplacer:
     async def adopt(self, settings: Settings, adoption: Adoption) -> int:
         """Move the administrator's directory into place as the data directory. Return the highest timeline used.
 
-        The server must be stopped. The previous data is kept in a sibling directory. If a crash interrupts the move,
-        call this again.
+        The server must be stopped. The previous data is kept in a sibling directory. After a crash, it is safe to call
+        this again.
         """
         data = settings.data_directory
         directory, current = adoption.folder or data, await self.origin(data)
@@ -124,7 +124,7 @@ class DataDirectoryReplacer:
         return used
 
     async def has_discarded_database(self, settings: Settings, given_up: Collection[str]) -> bool:
-        """Return True if the data directory's system identifier is in `given_up`. Needs no PostgreSQL binaries."""
+        """Return True if the data directory's system identifier is one of the discarded identifiers in `given_up`."""
         return bool(given_up) and await self.run_io(lambda: read_system_id(settings.data_directory)) in given_up
 
     async def discard(self, settings: Settings) -> None:

@@ -66,7 +66,7 @@ async def find_diverged_timeline(repository: Repository, database: StanzaDatabas
 
 
 async def find_common_timeline(repository: Repository, database: StanzaDatabase, wal: WalState, after: int) -> int:
-    """Return the highest timeline above `after` in both the WAL archive and the primary's history, or 0 if none."""
+    """Return the highest timeline shared by the WAL archive and the primary, or 0 if none is above `after`."""
     own = wal.history
     for timeline in sorted(await repository.timelines(database) & {own.timeline, *own.ancestors}, reverse=True):
         if timeline > after and await _has_same_branch(repository, database, own, timeline):
@@ -81,7 +81,7 @@ async def _has_same_branch(
 
 
 async def add_history_files(repository: Repository, database: StanzaDatabase, wal: WalState, first: int) -> None:
-    """Archive the missing timeline history files from `first` on. PostgreSQL archives each of them only once."""
+    """Archive the missing history files from timeline `first` on. PostgreSQL never archives a file twice."""
     archived = await repository.list_archive(database)
     for timeline in range(max(first, 2), wal.history.timeline + 1):
         if history_file_name(timeline) not in archived:
@@ -89,7 +89,7 @@ async def add_history_files(repository: Repository, database: StanzaDatabase, wa
 
 
 async def archive_missing_segments(repository: Repository, wal: WalState, backup: Backup) -> list[str]:
-    """Archive the WAL segments that are missing since a backup. Return those that this node no longer has."""
+    """Archive the WAL segments after `backup` that the archive lacks. Return the names of those that are lost."""
     lost = list[str]()
     needed = (
         name for name in wal.history.segments(backup.begin, wal.flush_lsn, wal.segment_bytes) if name not in wal.waiting

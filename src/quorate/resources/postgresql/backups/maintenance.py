@@ -105,7 +105,7 @@ class RepositoryMaintainer:
         return running_time_s() >= self._check_due_s or (self.is_writer and needs_backup)
 
     async def maintain(self, wanted: str = "") -> BackupCatalog:
-        """Check the repository, take a backup if one is due or `wanted` (`full`, `incr`), and return the catalog."""
+        """Check the repository, take any due backup, and return the catalog. `wanted` forces a backup of that type."""
         async with self._backup_lock:
             known_loss = self._record.value.loss if self._record.value is not None else ""
             catalog = await self.check()
@@ -139,7 +139,7 @@ class RepositoryMaintainer:
             return catalog
 
     async def _lacks_tablespace(self) -> bool:
-        """Return True if a tablespace was created after the last backup. No restore can start from that backup."""
+        """Return True if a tablespace was created after the last backup, which makes that backup unusable."""
         async with self._check_lock:  # all queries share one session
             current = {*map(int, (await self._query(TABLESPACES_QUERY))[0].split())}
         if not current or not self.backups:
@@ -219,8 +219,8 @@ class RepositoryMaintainer:
     ) -> None:
         """Raise unless this resource may write to repo2, repo3 and so on. pgBackRest archives WAL to all of them.
 
-        An empty repository may be an unmounted share. So it is initialized only with `take_over`, or if repo1 is empty
-        too (`is_new`).
+        A repository that looks empty may be an unmounted share. So initialize one only if `take_over` is set, or if
+        `is_new` says that repo1 is empty too.
         """
         empty = 0
         for further in self._repository.additional_repositories():
@@ -251,7 +251,7 @@ class RepositoryMaintainer:
             self.is_writer = False
 
     async def _become_reader(self, writer: str) -> None:
-        """Stop archiving WAL. `writer` names the resource that owns the repository; "" means another database."""
+        """Stop archiving WAL. `writer` names the repository's owner, or is "" if it holds a different database."""
         self.is_writer, self._is_gapless, self.backups = False, False, []
         other = (
             f"{writer} writes to the repository; that is right for a rehearsal. Only if this database replaces it, "
@@ -336,7 +336,7 @@ class RepositoryMaintainer:
         await self._update_record(only_reads=False, timeline=wal.history.timeline)
 
     async def _complete_archive(self, catalog: BackupCatalog, wal: WalState) -> None:
-        """Archive missing WAL files. Record the newest backup as usable only if the WAL after it has no gap."""
+        """Archive missing WAL files. Then record the newest backup as usable, unless WAL after that backup is lost."""
         first = min((one.info.timeline for one in self.backups), default=wal.history.timeline)
         await add_history_files(self._repository, catalog.databases[-1], wal, first)
         if self.backups:

@@ -1,4 +1,4 @@
-"""Schedules a PostgreSQL resource's backups and restores in background tasks, so none delays a failover."""
+"""Runs a PostgreSQL resource's backups and restores in background tasks, so that they never delay a failover."""
 
 from __future__ import annotations
 
@@ -240,7 +240,7 @@ class BackupManager:
         await self.stop_primary()
 
     async def before_rebuild(self) -> None:
-        """Delete the leftovers of interrupted restores. In a tablespace directory, they would block a base backup."""
+        """Delete files left by interrupted restores. Such files in a tablespace directory would block a base backup."""
         with contextlib.suppress(ResourceProblem):  # the rebuild reports any directory that is in its way
             await wait_with_progress(self._context, "deleting unfinished restores", self._restores.clean_up())
 

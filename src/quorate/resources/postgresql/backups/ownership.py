@@ -35,16 +35,16 @@ def writer_name(writer: RepositoryWriter | None) -> str:
 
 
 def stanza_matches_database(catalog: BackupCatalog, system_id: str, origin: DataOrigin) -> bool:
-    """Return True if the pgBackRest stanza is empty, or belongs to this database or to its predecessor."""
+    """Return True if the pgBackRest stanza is empty, or holds this database or one that this database replaced."""
     return not catalog.databases or catalog.databases[-1].system_id in {system_id, *origin.given_up}
 
 
 def repository_access(
     record: BackupRecord, writer: RepositoryWriter | None, catalog: BackupCatalog, system_id: str, origin: DataOrigin
 ) -> Literal["write", "read", "missing"]:
-    """Return a primary's access to a backup repository: `write` if its resource owns it, otherwise `read`.
+    """Return `write` if this resource owns the backup repository, and `read` if it does not.
 
-    Return `missing` if the repository lacks the resource's earlier backups, as when a share is not mounted.
+    Return `missing` instead if the repository lacks this resource's earlier backups, as with an unmounted share.
     """
     known = {one.system_id for one in catalog.databases}
     if not stanza_matches_database(catalog, system_id, origin) or (writer is not None and not writer.id):
@@ -71,7 +71,7 @@ def has_other_writer(record: BackupRecord, writer: RepositoryWriter | None) -> b
 def max_restore_timeline(record: BackupRecord, writer: RepositoryWriter | None, cluster_timeline: int) -> int:
     """Return the highest timeline that a restore may follow by default, or 0 if it is unknown.
 
-    `cluster_timeline` is the replicas' current timeline. It is needed because Quorate 1.0.0 recorded no timelines.
+    `cluster_timeline`, the replicas' current timeline, is the fallback for Quorate 1.0.0, which recorded no timelines.
     """
     recorded = writer.timeline if writer is not None else 0
     if has_other_writer(record, writer):
@@ -82,5 +82,5 @@ def max_restore_timeline(record: BackupRecord, writer: RepositoryWriter | None, 
 
 
 def lacks_newest_backup(record: BackupRecord, catalog: BackupCatalog) -> bool:
-    """Return True if the repository has neither the newest backup that the cluster has recorded nor a later one."""
+    """Return True if all backups in the repository are older than the last backup that the cluster recorded."""
     return bool(record.backup) and all(one.info.ended_s < record.backup_s for one in catalog.backups)

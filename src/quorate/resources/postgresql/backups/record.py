@@ -16,7 +16,7 @@ from quorate.sdk.stored_values import NotStored
 class BackupRecord(Value, frozen=True, kw_only=True):
     """The backup state of one PostgreSQL resource, for the repository that `location` identifies.
 
-    `writer` is the resource's own id, and is the same for any repository. Times are Unix timestamps; 0 means never.
+    `writer` is a random id with which the resource claims repositories. Times are Unix timestamps; 0 means never.
     """
 
     writer: str = ""
@@ -35,7 +35,7 @@ class BackupRecord(Value, frozen=True, kw_only=True):
     """A description of the backups or WAL that the repository has lost since the last scheduled or manual backup."""
 
     def for_location(self, location: str) -> BackupRecord:
-        """Return this record if its `location` matches. Otherwise return a blank record with the same `writer`."""
+        """Return this record if it describes the repository at `location`, else a blank one with the same `writer`."""
         return self if location == self.location else BackupRecord(writer=self.writer, location=location)
 
 
@@ -95,7 +95,7 @@ class BackupRecordStore:
         return self.value
 
     async def update(self, location: str, **fields: Unpack[BackupRecordChanges]) -> None:
-        """Update fields of the backup state in the cluster database. The next call retries a failed write."""
+        """Update fields of the backup state in the cluster database. If the write fails, the next call retries it."""
         async with self._lock:
             self.value = record = replace((await self.acquire()).for_location(location), **fields)
             if record != self._stored:

@@ -54,7 +54,7 @@ CONTROL_DATA_SCRIPT: Final = read_script(__file__, "control-data")
 
 
 class RecoveryResult(LocalValue, kw_only=True):
-    """The point at which WAL replay stopped, with the commit times before and after it (0 if not logged)."""
+    """Where WAL replay stopped. Includes the times of the last replayed commit and the next one, or 0 if unknown."""
 
     timeline: int
     end_lsn: int
@@ -123,7 +123,7 @@ class PointInTimeRecovery:
         return RecoveryResult(timeline=timeline, end_lsn=end, last_commit_s=last_s, next_commit_s=next_s)
 
     async def verify(self) -> None:
-        """Start the restored database without network or archiving, and read all tables. It is unusable afterwards."""
+        """Test a restored copy: start it in isolation and read all tables. The copy is unusable afterwards."""
         arguments = (str(self._programs), self._settings.data_directory, PGOPTIONS, *self._options(_ISOLATED))
         end = await self._repository.shell(
             READ_ALL_TABLES_SCRIPT, *arguments, timeout_ms=BACKUP_RESTORE_TIMEOUT_MS, has_network=False

@@ -1,4 +1,4 @@
-"""Runs pgBackRest commands. Each has its own sandbox, so it can be killed without affecting PostgreSQL."""
+"""Runs pgBackRest commands, each in its own sandbox so that it can be killed without affecting PostgreSQL."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ class Repository:
 
     @property
     def options(self) -> dict[str, str]:
-        """Return the pgBackRest options from the property `backup_options`, which excludes the secret ones."""
+        """Return the non-secret pgBackRest options, from the property `backup_options`."""
         return dict(split_options(self.settings.backup_options))
 
     @property
@@ -119,7 +119,7 @@ class Repository:
         return (await self.shell(IS_READ_ONLY_SCRIPT, f"{directory}/archive/{self._stanza}")).exit_code == 0
 
     async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
-        """Rewrite pgBackRest's configuration files if needed. First await `before_change`, to cancel running work."""
+        """Rewrite pgBackRest's configuration files if they are outdated. Await `before_change` before any rewrite."""
         if not settings.backup_options:
             raise ResourceFailed(NO_BACKUPS_MESSAGE)
         files = await self._files(settings)
@@ -218,7 +218,7 @@ class Repository:
         return {int(name[:8], 16) for name in names if re.match("[0-9A-F]{8}", name)}
 
     async def history(self, database: StanzaDatabase, timeline: int) -> TimelineHistory:
-        """Read a timeline's history from the WAL archive. It has no ancestors if the history file is missing."""
+        """Read a timeline's history from the WAL archive. If the history file is missing, assume no ancestors."""
         return parse_history(timeline, await self._text(database, history_file_name(timeline)) or "")
 
     async def newest_segment(self, database: StanzaDatabase, history: TimelineHistory) -> tuple[str, float]:

@@ -82,7 +82,7 @@ class RestoreRunner:
     async def restore_alongside(
         self, record: BackupRecord, request: DatabaseJobRequest, report: Callable[[str], None]
     ) -> tuple[RestorePlan, ReusableDataDirectory]:
-        """Restore a backup into new directories next to the live ones. For a verification, delete them afterwards."""
+        """Restore a backup into new directories next to the live ones. After a test restore, delete the new ones."""
         async with self._lock:
             settings = self._repository.settings
             await self._drop_unfinished(settings)
@@ -105,7 +105,7 @@ class RestoreRunner:
             return restore_plan, found
 
     async def clean_up(self) -> None:
-        """Delete the files left by interrupted restores, unless that was already done or a restore is running."""
+        """Delete the files left by interrupted restores. Do nothing while a restore is running."""
         if not self._is_clean and not self._lock.locked():
             async with self._lock:
                 await self._drop_unfinished(self._repository.settings)
@@ -162,7 +162,7 @@ class RestoreRunner:
     async def seed_replica(
         self, record: BackupRecord, primary: PrimaryState, *, only_current_timeline: bool
     ) -> ReplicaPosition:
-        """Restore a primary's newest backup into the empty data directory. Return the position that was reached."""
+        """Restore the newest backup into the empty data directory. Return the WAL position that recovery reached."""
         catalog = await self._repository.catalog()
         writer = await self._repository.read_writer(catalog)
         if writer is None or writer.id != record.writer or writer.foreign_timeline:
@@ -251,7 +251,7 @@ def _require_space(directories: Iterable[str], size_bytes: int) -> None:
 
 
 def _require_free_space_reserve(directories: Iterable[str]) -> None:
-    """Raise ResourceFailed if a disk is nearly full. Restores poll this, as WAL replay needs unpredictable space."""
+    """Raise ResourceFailed if a disk is nearly full. A restore calls this periodically while it replays WAL."""
     for place, spare in _spare_bytes(directories).items():
         if spare < 0:
             raise ResourceFailed(f"the disk of {place} is nearly full, so the copy was given up; free some space there")

@@ -74,7 +74,7 @@ def local_repository_path(options: Mapping[str, str]) -> str:
 
 
 def archive_settings(backup_options: Collection[str], given: Collection[str], directory: str) -> dict[str, str]:
-    """Return default values for PostgreSQL's `archive_*` settings. `given` names the administrator's settings."""
+    """Return defaults for PostgreSQL's `archive_*` settings. `given` lists the settings that the user has set."""
     if backup_options:
         command = f"/bin/sh {directory}/{ARCHIVE_SCRIPT_NAME} %p %f"
         return {"archive_mode": "on", "archive_command": command, "archive_timeout": "60s"}

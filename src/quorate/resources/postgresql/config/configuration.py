@@ -73,7 +73,7 @@ _KEEPALIVE: Final = {"keepalives_idle": "30", "keepalives_interval": "10", "keep
 class ReplicationConfig(LocalValue, kw_only=True):
     """The replication settings of a PostgreSQL server that change at run time.
 
-    `number` grows with each change and is visible in SQL, so the resource can tell when the server has reloaded.
+    `number` is a version counter that SQL can read, so Quorate can tell when the server has loaded a change.
     """
 
     number: int = 0
@@ -103,7 +103,7 @@ def sync_standby_names(standbys: tuple[str, ...], num_sync: int) -> str:
 
 
 def slot_name(node: str) -> str:
-    """Return the name of a node's replication slot on the primary. It may contain only a-z, 0-9 and _."""
+    """Return the name of a node's replication slot on the primary. Slot names allow only a-z, 0-9 and _."""
     plain = re.sub(r"[^a-z0-9]", "_", node)[:40]
     return SLOT_PREFIX + plain + (f"_{hashlib.sha256(node.encode()).hexdigest()[:8]}" if plain != node else "")
 
@@ -163,7 +163,7 @@ def replication_parameter_values(
 
 
 def render_hba_conf(settings: Settings, auth_method: AuthMethod, *, admits_clients: bool) -> str:
-    """Return the contents of `pg_hba.conf`. Unless `admits_clients`, only Quorate and replicas can log in."""
+    """Return the contents of `pg_hba.conf`. If `admits_clients` is False, only Quorate and replicas can log in."""
     kind, method = HBA_METHODS[auth_method]
     lines = [
         f"local all {settings.user} peer map={IDENT_MAP}",
@@ -176,7 +176,7 @@ def render_hba_conf(settings: Settings, auth_method: AuthMethod, *, admits_clien
 
 
 def render_ident_conf(settings: Settings) -> str:
-    """Return the contents of `pg_ident.conf`. The resource host runs as root, and logs in as the superuser."""
+    """Return the contents of `pg_ident.conf`, which lets Quorate, running as root, log in as the superuser."""
     own = (f"{IDENT_MAP} {user} {settings.user}" for user in sorted({"root", settings.user}))
     return "".join(f"{line}\n" for line in (*own, *settings.ident))
 

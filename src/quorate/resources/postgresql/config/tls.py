@@ -69,7 +69,7 @@ def server_tls_settings(settings: Settings, directory: str) -> dict[str, str]:
 
 
 def client_tls_parameters(login: ReplicationLogin, directory: str, certificate: str) -> dict[str, str]:
-    """Return libpq's TLS parameters. All files are named, so that libpq uses none from the home directory."""
+    """Return libpq's TLS parameters. Every file path is explicit, so libpq reads no defaults from ~/.postgresql."""
     own, ca_file, nothing = f"{directory}/{certificate}", f"{directory}/{CA_FILE}", f"{directory}/none"
     values = {"gssencmode": "disable", "sslcert": own, "sslkey": own, "sslrootcert": nothing, "sslcrl": ca_file}
     match login.method:

@@ -28,7 +28,7 @@ def history_file_name(timeline: int) -> str:
 def derive_history_file(history: str, timeline: int) -> str:
     """Return a history file for an earlier `timeline`, by truncating the current timeline's `history`.
 
-    If `timeline` is not an ancestor of the current timeline, the result is a placeholder for a branch without WAL.
+    If `timeline` is not an ancestor of the current timeline, the file only fills a gap in the timeline numbers.
     """
     lines = (line for line in history.splitlines() if (fields := line.split()) and fields[0].isdigit())
     return "\n".join(f"{line}\n" for line in lines if int(line.split()[0]) < timeline)
@@ -49,7 +49,7 @@ class HistoryArchiver:
         self._is_done = False
 
     async def poll(self) -> None:
-        """Queue missing history files for archiving, and check on earlier ones. Raise QueryFailed, ResourceFailed."""
+        """Queue missing history files, and check the queued ones. May raise QueryFailed or ResourceFailed."""
         if self._is_done:
             return
         rows = await self._server.query(statements.archiver_status_query(history_file_name(self._generation)))
@@ -89,7 +89,7 @@ class HistoryArchiver:
             await self._server.query(statements.RELOAD_SQL)  # otherwise the archiver sleeps for up to a minute
 
     async def _withdraw(self, timeline: int, archived: int) -> None:
-        """Withdraw a file from the queue. Otherwise the archiver would retry it forever, and archive nothing else."""
+        """Remove a history file from the archive queue, so that endless retries of that file do not block archiving."""
         assert self._missing is not None
         name, directory = history_file_name(timeline), self._server.settings.data_directory
         await self._server.run("/bin/rm", "-f", f"{directory}/pg_wal/archive_status/{name}.ready")

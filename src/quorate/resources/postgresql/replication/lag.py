@@ -55,7 +55,7 @@ class StallDetector:
     def record(self, state: WalStatus, now_s: float) -> None:
         """Record the standby's WAL status, and whether it has made progress.
 
-        Only a lasting connection is progress, because a standby that hits an invalid WAL record keeps reconnecting.
+        A brief connection does not count as progress: a standby that hits an invalid WAL record keeps reconnecting.
         """
         last, self._last = self._last, state
         self._is_connected = state.is_streaming and last is not None and last.receiver == state.receiver

@@ -69,9 +69,9 @@ class LiveConfigManager:
         return self._is_loaded and replace(setting, number=self.current.number) == self.current
 
     async def write(self, primary: Replica | None = None, *, readers: bool = False) -> None:
-        """Write all configuration files for the server's next start. With these files, no commit is acknowledged.
+        """Write all configuration files for the server's next start, with settings that block all commits.
 
-        If `readers` or `primary` is given, clients may log in, so the caller must start the server as a standby.
+        If `readers` is True or `primary` is set, the files admit clients, so the caller must start a standby.
         """
         await self._logins.renew()
         login = self._logins.accepted if primary else None
@@ -163,8 +163,8 @@ class LiveConfigManager:
     async def block_commits(self, *statements: str, reject_clients: bool = False) -> int:
         """Block the acknowledgment of all commits from now on, and return the current end of the WAL.
 
-        `statements` are executed before the block is verified. With `reject_clients`, also stop admitting clients.
-        May raise QueryFailed or ResourceFailed.
+        Run the SQL `statements` after the configuration change, and then verify that commits block. With
+        `reject_clients`, also stop admitting clients. May raise QueryFailed or ResourceFailed.
         """
         nobody = replace(
             self.current,

@@ -51,7 +51,7 @@ class LoginManager:
             self._stored_verifier = wanted
 
     async def problem(self) -> str:
-        """Return a warning if TLS settings made with ALTER SYSTEM are being ignored, or else "". Raise QueryFailed."""
+        """Return a warning if the server ignores TLS settings from ALTER SYSTEM, or else "". May raise QueryFailed."""
         names = ", ".join(name for (name,) in await self._server.query(statements.IGNORED_TLS_SETTINGS_QUERY))
         return names and f"ALTER SYSTEM cannot set {names}; use the property settings"
 

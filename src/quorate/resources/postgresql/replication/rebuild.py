@@ -92,7 +92,7 @@ class Rebuilder:
         return [name for (name,) in await self._query(primary, FAILOVER_SLOTS_QUERY, timeout_s=QUERY_TIMEOUT_S)]
 
     async def create_tablespaces(self, primary: Replica) -> None:
-        """Create directories for the primary's new tablespaces, or the standby would exit. May raise ResourceFailed."""
+        """Create directories for the primary's new tablespaces, which the standby needs. May raise ResourceFailed."""
         with contextlib.suppress(QueryFailed):
             directories = [
                 directory
@@ -119,7 +119,7 @@ class Rebuilder:
         return rows
 
     async def _connect(self, primary: Replica, settings: Settings) -> Session:
-        """Try each candidate login. If all are rejected, raise the error of the most likely one."""
+        """Connect to the primary, trying each set of credentials. If all are rejected, raise the first error."""
         refusals = list[QueryRejected]()
         for login in self._logins.candidates:
             source = remote_conninfo(primary, login, settings, str(self._directories.run), password=login.password)
@@ -151,7 +151,7 @@ class Rebuilder:
 
     @contextlib.contextmanager
     def attempt(self, primary: Replica) -> Iterator[None]:
-        """Context manager for one rebuild attempt. Re-raises the last attempt's error until its backoff has passed."""
+        """Wrap one rebuild attempt. During the backoff after a failed attempt, re-raise the last error."""
         if self._failed is None or self._failed[0] != primary:
             self._pause_s = MIN_BACKOFF_S
         elif running_time_s() < self._next_s:
@@ -216,7 +216,7 @@ class Rebuilder:
         return "" if copied.exit_code == 0 else "pg_rewind found no differences, which does not prove equal data"
 
     async def leave_standby_mode(self) -> None:
-        """Take a stopped standby's data directory out of standby mode, for use as a primary. Raise ResourceFailed."""
+        """Take a stopped standby's data directory out of standby mode, for promotion. May raise ResourceFailed."""
         await self._remove_lock_and_files(STANDBY_MARKER, "standby.signal")
         result = await self._recover()
         self.progress = ""
@@ -224,7 +224,7 @@ class Rebuilder:
             raise ResourceFailed(f"the database of a previous replica cannot be used: {result.text}")
 
     async def _remove_lock_and_files(self, *files: str) -> None:
-        """Remove a stale lock file and `files` from the data directory. Raise ResourceProblem if it is in use."""
+        """Remove a stale lock file and `files` from the data directory. Raise ResourceProblem if a server uses it."""
         await self._server.remove_stale_lock()
         result = await self._server.run(
             *shell_command(REMOVE_FILES_SCRIPT, self._server.settings.data_directory, *files)

@@ -32,7 +32,7 @@ WHERE NOT active AND newer->>'synced' IS DISTINCT FROM 'true'"""  # noqa: S608 -
 
 
 def create_slot_sql(name: str) -> str:
-    """Return the statement that creates a standby's physical slot on the primary. It returns no row."""
+    """Return the SQL that creates a standby's physical replication slot on the primary, if the slot is missing."""
     return f"""DO $$ BEGIN
 IF NOT pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '{name}') THEN
     PERFORM pg_create_physical_replication_slot('{name}', true);
@@ -72,7 +72,7 @@ class SlotManager:
         return "; ".join(problems)
 
     async def drop_stale_slots(self) -> None:
-        """Drop a standby's inactive slots. Slots left from when it was the primary would retain WAL forever."""
+        """Drop the inactive slots on a standby. Slots left over from its time as primary would retain WAL forever."""
         for name, _ in await self._server.query(DROP_STALE_SLOTS_SQL):
             if not name.startswith(SLOT_PREFIX):
                 self._context.log(f"dropping the slot {name}, because another node has the primary", level="warning")

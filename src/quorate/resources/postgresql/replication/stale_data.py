@@ -1,7 +1,7 @@
 """Prevents the promotion of a replica whose WAL ends before the position that it reported earlier.
 
-This happens if the data directory was replaced by an older copy. The standbys would be ahead of such a primary and
-could not follow it. They would then be rebuilt from it, and lose their newer data.
+Such a replica's data directory was replaced by an older copy. If that replica became primary, the standbys would be
+ahead of it and could not follow it. The cluster would then rebuild the standbys, and destroy their newer data.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ def stale_data_error(server: Server) -> CannotComeOnlineHere:
 async def check_recovered_position(
     server: Server, wal: WalInspector, reached: tuple[int, ...], *, standby: bool
 ) -> None:
-    """Check that a just-started server still has all WAL up to `reached`, before it admits clients.
+    """Check that a newly started server still has all WAL up to the position `reached`.
 
-    This applies after crash recovery or a start as standby. Raise CannotComeOnlineHere if its WAL ends earlier, and
-    ResourceFailed if it does not respond.
+    Call this after crash recovery or a start as standby, before clients are admitted. Raise CannotComeOnlineHere if the
+    WAL ends earlier, and ResourceFailed if the server does not respond.
     """
     state = None if standby else await wal.state()
     while standby and state is None and server.running and not wal.refusal:

@@ -35,9 +35,9 @@ synchronous again once the lag is within `MAX_REJOIN_LAG_BYTES`."""
 def caught_up_standbys(applied: Mapping[str, int], members: Collection[str], num_sync: int) -> set[str]:
     """Return the standbys that lag little enough to be synchronous. `applied` has each standby's replay LSN.
 
-    Lag is measured against the `num_sync` most advanced of the current synchronous standbys (`members`). These always
-    qualify, so that commits can complete. Lagging standbys are excluded because a failover waits until all synchronous
-    standbys have replayed their WAL.
+    `members` are the current synchronous standbys. The `num_sync` most advanced members always qualify, so that commits
+    can complete. Any other standby qualifies if it is not far behind those. A lagging synchronous standby would delay a
+    failover, which waits for its WAL replay.
     """
     best = min(sorted((end for node, end in applied.items() if node in members), reverse=True)[:num_sync], default=0)
     return {
@@ -61,7 +61,7 @@ class SyncStandbyManager:
         """Commits up to this LSN may have been acknowledged without waiting for the synchronous standbys."""
 
     async def admit_clients(self, names: tuple[str, ...], num_sync: int, end: int) -> None:
-        """Admit clients to a new primary once `num_sync` of the standbys `names` have the WAL up to LSN `end`.
+        """Admit clients to a new primary once `num_sync` of the standbys in `names` have flushed WAL up to `end`.
 
         If `names` has fewer than `num_sync` entries, admit clients immediately; their commits then block.
         """

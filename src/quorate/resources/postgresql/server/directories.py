@@ -1,8 +1,8 @@
 """Manages a PostgreSQL resource's data and configuration directories.
 
-While data is copied from the primary, a marker file flags the data directory as incomplete. The marker is outside that
-directory, where the copy tools cannot delete it. It holds the resource's id, so that a later resource ignores it, and
-the WAL and tablespace paths, because a partial copy may lack the symlinks to them.
+During a copy from the primary, a marker file flags the data directory as incomplete. The marker is outside that
+directory, where the copy tools cannot delete it. The marker names its resource, so other resources ignore the marker.
+It also lists the WAL and tablespace paths, because a partial copy may lack the symlinks to them.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class DirectoryManager:
         self._disk = DiskExecutor("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=is_shared)
 
     def for_background_tasks(self) -> DirectoryManager:
-        """Return a second instance with its own thread, so that background work never makes a health check fail."""
+        """Return a second manager with its own thread, so that background disk I/O cannot delay a health check."""
         other = DirectoryManager(self._id, is_shared=True)
         other.run = self.run
         return other
@@ -110,7 +110,7 @@ class DirectoryManager:
             raise CannotComeOnlineHere(f"there is no complete copy of the database in {settings.data_directory}")
 
     async def has_database(self, settings: Settings) -> bool:
-        """Return True if the data directory holds a database, other than this resource's unfinished base backup."""
+        """Return True if the data directory holds a database. Ignore this resource's unfinished base backup."""
         return await self._run(lambda: bool(data_version(settings)) and not self._has_own_marker(settings))
 
     def _has_own_marker(self, settings: Settings) -> bool:
@@ -161,7 +161,7 @@ class DirectoryManager:
         return await self._run(work) if given else 0
 
     async def check_replaceable(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
-        """Return the directories besides the data directory that a base backup must empty. Change nothing.
+        """Return the WAL and tablespace directories that must be emptied for a base backup. Change nothing.
 
         Raise CannotComeOnlineHere if a required directory contains files that do not belong to this database.
         """

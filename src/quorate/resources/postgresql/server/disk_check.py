@@ -1,6 +1,6 @@
 """Detects when a PostgreSQL primary's disk hangs or rejects writes, which queries alone may not reveal.
 
-The check writes a file to each disk. Writing a row would wait for synchronous standbys, and miss other tablespaces.
+The check writes a file to each disk. An SQL write would test only one tablespace, and could block on standbys.
 """
 
 from __future__ import annotations

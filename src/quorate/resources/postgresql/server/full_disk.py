@@ -32,16 +32,16 @@ class FullDiskPolicy:
         return self._full_checks >= CHECKS_TO_CONFIRM_FULL_DISK
 
     def handle_full(self, *, has_successor: bool) -> None:
-        """Handle a full disk. Raise ResourceFailed the first time that a standby can take over; else only report."""
+        """Raise ResourceFailed once per full disk if a standby can take over. Otherwise only report the full disk."""
         if has_successor and self._step == "works":
             self._step = "has_failed"
             raise ResourceFailed(self._message)
         self._context.report_failure("embedded", self._message)
 
     async def before_start(self) -> None:
-        """Refuse the first restart after a full-disk failure (CannotComeOnlineHere), to force a failover.
+        """After a full-disk failure, raise CannotComeOnlineHere on the first restart, to force a failover.
 
-        Later starts are allowed, because they mean that no other node has taken the group.
+        Allow later starts, because the cluster retries here only if no other node has taken the group.
         """
         if self._step == "has_failed" and await self._is_full():
             self._step = "has_refused"

@@ -107,7 +107,7 @@ class ControlData(LocalValue, kw_only=True):
 
     @property
     def position(self) -> ReplicaPosition | None:
-        """Return the WAL position of a cleanly stopped primary. Otherwise None: only a started server knows it."""
+        """Return the WAL position if the server was a primary and shut down cleanly. Otherwise return None."""
         return ReplicaPosition(self.system_id, (self.generation, self.end)) if self.is_clean_primary else None
 
 
@@ -148,7 +148,7 @@ def _end_of_last_record(begin: int, segment_bytes: int) -> int:
 
 
 def round_down_to_record_end(lsn: int) -> int:
-    """Return the start of the LSN's WAL page if the LSN may be within the page header, else the LSN itself."""
+    """Round an LSN that may point into a WAL page header down to the page start. Return other LSNs unchanged."""
     return lsn - lsn % _PAGE_BYTES if lsn % _PAGE_BYTES <= _SEGMENT_HEADER_BYTES else lsn
 
 

@@ -105,10 +105,10 @@ class Server:
         programs: Callable[[], Path],
         version: Callable[[], str],
     ) -> None:
-        """Create the handle without starting PostgreSQL.
+        """Initialize this object without starting PostgreSQL.
 
-        `directory` holds the configuration files and the socket directory. `programs` returns the bindir, and `version`
-        the major version of the data directory.
+        `directory` holds the configuration files and the socket directory. The callback `programs` returns the bindir.
+        The callback `version` returns the major version of the data directory.
         """
         self._programs, self._version = programs, version
         self.settings = settings
@@ -223,7 +223,7 @@ class Server:
                 raise ResourceFailed(f"ssl_ca_file cannot be read: {result.text}")
 
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
-        """Return two dicts of limits such as `max_connections`: all values for a standby, and the raised ones."""
+        """Return the limits that a standby needs, such as `max_connections`, and those that had to be raised."""
         needed = (await self.control_data()).limits
         argv = (
             self.binary,
@@ -239,7 +239,7 @@ class Server:
         return configured | raised, raised
 
     async def needs_higher_limits(self) -> bool:
-        """Return True if replay has paused until a restart raises a limit such as `max_connections`."""
+        """Return True if WAL replay has paused because a limit such as `max_connections` is too low."""
         try:
             if not await self.query(IS_REPLAY_PAUSED_QUERY):
                 return False
@@ -277,7 +277,7 @@ class Server:
     async def query(self, *statements: str, kind: str = "", timeout_s: float = QUERY_TIMEOUT_S) -> list[Row]:
         """Execute SQL statements on a persistent local connection, and return all rows. May raise QueryFailed.
 
-        `kind` holds extra conninfo parameters, such as `REPLICATION_CONNINFO`. Each value has a separate connection.
+        `kind` is a conninfo fragment, such as `REPLICATION_CONNINFO`. Each distinct `kind` has its own connection.
         """
         rows = list[Row]()
         try:
@@ -309,7 +309,7 @@ class Server:
         return session
 
     async def _open_session(self, source: str) -> Session:
-        """Connect to the server, unless it has exited: a server started by hand could be using the same socket."""
+        """Connect to the server. Fail if it has exited, as a manually started server could be using the socket."""
         if not self._runs:
             raise QueryFailed("the server does not run")
         with contextlib.ExitStack() as unless_returned:
@@ -351,7 +351,7 @@ class Server:
     async def stop(self) -> bool:
         """Stop the server cleanly. Return False if it timed out and was killed.
 
-        Only the postmaster may get the signal. The other processes still send the last WAL to the standbys.
+        Signal only the postmaster, because the WAL senders must still deliver the remaining WAL to the standbys.
         """
         if not self._runs:
             return True
@@ -429,7 +429,7 @@ class Server:
 
 
 def server_ports(settings: Settings) -> PortChecker:
-    """Return the addresses and port on which the server must listen."""
+    """Return a checker for the addresses and port on which the server must listen."""
     hosts = [word.strip(' "') for entry in settings.listen_addresses for word in entry.split(",")]
     return PortChecker((ALL_IPV4, ALL_IPV6) if "*" in hosts else hosts, settings.port)
 
@@ -437,8 +437,8 @@ def server_ports(settings: Settings) -> PortChecker:
 async def accepts_clients(socket_path: str, user: str, timeout_s: float) -> bool:
     """Return True if a server run by `user` responds to a new connection in time.
 
-    No login or query is involved, so a busy server responds too. Return False without sending anything if the peer is
-    not `user`, because `user` could have replaced the socket with a symlink to another service.
+    The check needs no login or query, so a busy server responds too. If another user's process owns the socket, return
+    False and send nothing. The socket could have been replaced with a symlink to another service.
     """
     try:
         async with asyncio.timeout(timeout_s):

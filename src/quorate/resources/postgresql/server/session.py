@@ -95,8 +95,8 @@ class Session:
     async def execute_with_retry(self, statement: str) -> list[Row]:
         """Execute a statement, and retry it whenever the server cancels it. May raise QueryFailed.
 
-        On a busy machine, a short `statement_timeout` can cancel any statement. PostgreSQL then sometimes reports a
-        "user request" as the cause, so the cause is ignored.
+        On a busy machine, a short `statement_timeout` can cancel any statement. Retry regardless of the reported cause,
+        because PostgreSQL sometimes reports such a timeout as a "user request".
         """
         while True:
             try:

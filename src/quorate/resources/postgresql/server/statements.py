@@ -150,17 +150,17 @@ Any user with the REPLICATION privilege can take a standby's name, and `pg_hba.c
 
 
 def record_archived_timeline_sql(timeline: int) -> str:
-    """Return the statement that records in the database up to which timeline the history files are archived."""
+    """Return the SQL that records, in the database, the highest timeline whose history file is archived."""
     return (
         f"COMMENT ON ROLE {REPLICATION_ROLE} IS 'Used by Quorate. History files are archived up to timeline {timeline}'"
     )
 
 
 def archiver_status_query(history_file: str) -> str:
-    """Return the query for the archiver's state. It returns no row if archiving is off.
+    """Return the query for the WAL archiver's state. The query returns no row if archiving is off.
 
-    The row has the timeline from `record_archived_timeline_sql`, the success and failure counts, the last failed file,
-    the status files of all history files, and the contents of `history_file`.
+    The columns are: last archived timeline, success count, failure count, last failed file, archive status of all
+    history files, and the contents of `history_file`.
     """
     return f"""SELECT substring(shobj_description('{REPLICATION_ROLE}'::regrole, 'pg_authid')
 FROM 'timeline ([0-9]+)$'),
@@ -215,8 +215,8 @@ WHERE usename = '{REPLICATION_ROLE}' AND application_name IN ({_names(members)})
 def unblock_commits_sql(members: tuple[str, ...]) -> tuple[str, str]:
     """Return SQL that wakes the commits that are blocked after a change of `synchronous_standby_names`.
 
-    PostgreSQL wakes them only on a standby's reply, and an idle standby replies only once a second. So the SQL waits up
-    to 0.1 s for the standbys `members` to become synchronous, and then makes a dummy commit to trigger a reply.
+    PostgreSQL wakes these commits only when a standby replies, and an idle standby replies only once a second. So the
+    SQL triggers a reply with a dummy commit, after waiting up to 0.1 s for `members` to become synchronous.
     """
     return (
         f"""DO $$ BEGIN FOR attempt IN 1..100 LOOP
@@ -234,7 +234,7 @@ def _names(nodes: tuple[str, ...]) -> str:
 
 
 def newest_segment_query(lsn: int) -> str:
-    """Return the query for the WAL segment that contains the LSN `lsn`, on the newest timeline."""
+    """Return the query for the name of the WAL segment that contains `lsn`. The newest timeline is preferred."""
     return f"""SELECT max(name) FROM pg_ls_waldir(),
 (SELECT {lsn} / size AS number, 4294967296 / size AS count
  FROM pg_size_bytes(current_setting('wal_segment_size')) AS size) AS file

@@ -60,8 +60,8 @@ class WalInspector:
     async def end_of_standby(self, *, follows: bool) -> WalStatus | None:
         """Return a standby's WAL status once its replay position is reliable, or None on timeout.
 
-        Set `follows` if the standby streams from a primary; replay may then lag. Without `follows`, wait until all
-        local WAL is replayed, and terminate queries that block replay, because a failover may be waiting.
+        Set `follows` if the standby streams from a primary, so that replay lag is accepted. Otherwise this waits until
+        all local WAL is replayed, and terminates queries that block replay and could delay a failover.
         """
         deadline_s = asyncio.get_running_loop().time() + WAL_END_TIMEOUT_S
         while asyncio.get_running_loop().time() < deadline_s:
