@@ -29,7 +29,7 @@ import comparison
 import curves
 from comparison import Run
 from figures import LEFT_OUT, MISSED, REPORT, SMALLEST, Figure
-from quorate.lab.cluster_start import idle_cores
+from quorate.lab.cluster_start import measure_idle_cores
 from quorate.model.base import CorruptData, decode
 from quorate.output.render import plain_lines
 
@@ -134,7 +134,7 @@ def main() -> int:
             print("These benchmarks have kept figures for this product and this machine. Nothing is left to run.")
             return 0
     cores = os.cpu_count() or 1
-    if (load := cores - idle_cores(3.0)) > BUSY * cores:
+    if (load := cores - measure_idle_cores(3.0)) > BUSY * cores:
         print(f"Other programs use this machine (load {load:.1f}), so that times are longer than they should be.")
         if options.keep:
             print("Such figures cannot be kept. Wait until the machine is quiet, or leave out --keep.", file=sys.stderr)

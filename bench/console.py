@@ -28,7 +28,7 @@ from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.sessions import create_session, new_session, token_hash
 from quorate.control.groups.group import start_group, stop_group
 from quorate.web.sign_in_pages import SESSION_COOKIE_NAME
-from quorate.wire.console_connection import bind_session_to_address
+from quorate.wire.console_connection import make_session_key
 
 NODES, GROUPS, READERS = sized((64, 1000, 50), (3, 15, 2))
 FIRST_BYTE_MS, COMPLETE_MS, VISIBLE_MS, MEMORY_MB, IDLE_PERCENT, READERS_PERCENT = 150, 1000, 100, 60, 0.5, 10
@@ -92,7 +92,7 @@ async def fill(world: NodeInMemory) -> str:
         await run(world, lambda view, context, name=name: start_group(view, name, context))  # type: ignore[misc]
         await world.report_desired_states(name)
     signed_in = new_session("ann", "viewer", "node 1", "", world.now_s)
-    await run(world, lambda view, _: create_session(view, token_hash(bind_session_to_address(SESSION, "")), signed_in))
+    await run(world, lambda view, _: create_session(view, token_hash(make_session_key(SESSION, "")), signed_in))
     return world.group_id("g0007")
 
 

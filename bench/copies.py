@@ -27,7 +27,7 @@ from quorate.lab.scenario import VIRTUAL_IP, WEB_SERVER_PORT, Scenario, group_pr
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.resources.workload import ALL_INSTANCES
+from quorate.model.resources.workload import INSTANCES_ON_ALL_NODES
 from quorate.runtime.clock import boot_time_s
 
 HAPROXY = ("/usr/sbin/haproxy", "-db", "-f", f"{SHARED_MOUNT_POINT}/haproxy.cfg")
@@ -63,7 +63,7 @@ def measure_decisions() -> None:
     gc.disable()
     medians = (
         [statistics.median(step) for step in zip(*(decision_times_ms(*size) for _ in range(sized(9, 1))), strict=True)]
-        for size in ((640, 1), (10, ALL_INSTANCES))
+        for size in ((640, 1), (10, INSTANCES_ON_ALL_NODES))
     )
     for step, ordinary, copied in zip(("placement", "check", "loss of a node"), *medians, strict=True):
         report(f"10 groups with 64 copies, {step}", copied, "ms", ordinary, note="the target is 640 ordinary groups")

@@ -112,7 +112,7 @@ async def mounted(device: str, point: str, kind: str) -> MountManager:
 def cut(device: str) -> None:
     """Forbid every further write to a device, as the sentinel does."""
     number = file_systems.device_number(device)
-    while (handle := file_systems.force_release(device, number)) != -1:
+    while (handle := file_systems.fork_device_release(device, number)) != -1:
         select.select([handle], [], [])
         os.close(handle)
 

@@ -28,7 +28,7 @@ from libraries import copy_libraries
 
 from quorate.adapters.etcd.member_config import find_binary
 from quorate.model.quorum.etcd_versions import MIN_VERSION_BEFORE_UPGRADE, format_version, parse_etcd_version
-from quorate.node.etcd.release_check import check_version, parse_version
+from quorate.node.etcd.release_check import etcd_version_problem, parse_version
 
 FINAL: Final = "/usr/lib/quorate/package"
 """Where OpenSSL and Python look for their settings. Only root can write there."""
@@ -103,7 +103,7 @@ def add_etcd(directory: Path, program: Path, *, is_local: bool) -> Component:
     """Add an etcd. End this program if nodes would refuse it, or could never go on to the next series."""
     version = parse_version(run(program, "--version"))
     minimum = MIN_VERSION_BEFORE_UPGRADE[3, 5]
-    if why := check_version(version) or (
+    if why := etcd_version_problem(version) or (
         not is_local and parse_etcd_version(version) < minimum and f"{version} is too old"
     ):
         sys.exit(f"{program} cannot be used: {why}; the package needs etcd {format_version(minimum)} or later")

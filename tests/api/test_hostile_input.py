@@ -183,7 +183,7 @@ async def test_headers_and_routes_outside_the_table_cost_little(tmp_path: Path, 
         for path in paths:
             await send_cheaply(http, steps_s, "GET", path, params={texts[0]: "x"}, content=bytes(60_000))
         for text in texts:
-            for name in routes.EVENT_PARAMETERS:
+            for name in routes.EVENT_QUERY_PARAMETERS:
                 await send_cheaply(http, steps_s, "GET", routes.EVENTS_PATH, params={"idle_s": "0", name: text})
             for name in ("accept", "authorization", "host", "origin", "sec-fetch-site", "last-event-id", *forwarded):
                 path = f"{routes.EVENTS_PATH}?idle_s=0" if name == "last-event-id" else "/v1/cluster"

@@ -14,7 +14,7 @@ from quorate.client import open_cluster
 from quorate.model.resources.node_check import VALID_PROPERTIES_CHECK_CODE, NodeCheck, PreflightRequest, PreflightResult
 from quorate.resources.replicated_disk.content import DiskContent
 from quorate.resources.replicated_disk.manifest import Settings
-from quorate.resources.replicated_disk.node_checks import content_checks
+from quorate.resources.replicated_disk.node_checks import check_disk_content
 from quorate.schema.preflight import ResourcePreflightRequest, ResourcePreflightResponse
 
 TYPE = "generic_application"
@@ -245,7 +245,7 @@ def test_replicated_disk_is_refused_if_a_disk_has_data_or_another_size(nodes: Tw
     settings = Settings("/dev/a", 0, 0, "none", None, 100, 0)
     for world, signatures in zip(nodes.worlds, ((), ("ext4",)), strict=True):
         found = DiskContent(size_bytes=world.node << 30, signatures=signatures)
-        world.checks["replicated_disk"] = content_checks(found, settings, f"node{world.node}")
+        world.checks["replicated_disk"] = check_disk_content(found, settings, f"node{world.node}")
 
     printed = create(nodes, "replicated_disk", "--set", "device=/dev/a", "--possible-owner", "node1,node2", status=2)
 

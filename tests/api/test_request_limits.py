@@ -23,7 +23,7 @@ from quorate.api.routes import MAX_BODY_BYTES, ROUTES
 from quorate.web.app import Console
 from quorate.web.daemon_client import DaemonClient
 from quorate.web.security import MAX_FORM_BYTES
-from quorate.web.server import BrowserProtocol, console_config
+from quorate.web.server import BrowserProtocol, uvicorn_config
 from quorate.web.sign_in_pages import SESSION_COOKIE_NAME
 
 RETRY_FOR_S = 30.0
@@ -72,7 +72,7 @@ async def targets(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterat
         return
     async with DaemonClient(tmp_path / "no service") as service:
         console, socket, state = Console(service), tmp_path / "console.sock", ServerState()
-        protocol = functools.partial(BrowserProtocol, console_config(console, socket), state, {})
+        protocol = functools.partial(BrowserProtocol, uvicorn_config(console, socket), state, {})
         async with await asyncio.get_running_loop().create_unix_server(protocol, socket, backlog=200):
             routes = (*routes_of(console.app()), ("POST", "/static/x"), ("POST", "/no/such/page/at/all"))
             yield [Target(socket, line(*route), MAX_FORM_BYTES, refuses=True) for route in routes]

@@ -39,7 +39,7 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
 async def test_idle_connection_ends_if_its_client_has_shown_no_certificate(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(identity, "UNAUTHENTICATED_TIMEOUT_S", 0.1)
+    monkeypatch.setattr(identity, "UNAUTHENTICATED_CONN_TTL_S", 0.1)
     known, unknown = (ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA_CERT_FILE) for _ in range(2))
     known.load_cert_chain(rest.root / "viewer" / "client.pem", rest.root / "viewer" / "client.key")
     viewer, viewers = await asyncio.open_connection("127.0.0.1", rest.port, ssl=known)

@@ -118,7 +118,7 @@ def test_control_characters_in_texts_of_resources_stay_harmless(line: CommandLin
 def test_status_command_works_if_the_daemon_refuses_to_render_text(
     line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(text_views, "MAX_TEXT_LIST_OBJECTS", 0)
+    monkeypatch.setattr(text_views, "MAX_TEXT_RESPONSE_ITEMS", 0)
     assert run(line, START, "group list") == (0, line.run("group", "list").encode(), b"")
 
 

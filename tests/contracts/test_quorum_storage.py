@@ -26,7 +26,7 @@ from quorate.adapters.quorum_storage.block_device import (
 )
 from quorate.adapters.quorum_storage.directory import DirectoryStorage
 from quorate.adapters.quorum_storage.io_thread import StorageIoThread
-from quorate.files.mounts import Mount, mount_of
+from quorate.files.mounts import Mount, find_containing_mount
 from quorate.ports.quorum_storage import (
     ClaimRefused,
     QuorumStorage,
@@ -99,7 +99,7 @@ class DirectoryWorld:
 
     def __init__(self, directory: Path, *, falls: bool = True) -> None:
         self.directory = directory
-        self._kind = mount_of(directory).type if falls else "nfs4"
+        self._kind = find_containing_mount(directory).type if falls else "nfs4"
 
     def way(self, node: int) -> QuorumStorage:
         return DirectoryStorage(

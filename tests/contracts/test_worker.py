@@ -20,7 +20,7 @@ from servers.rest_server import SITE, rest_server
 from quorate.adapters.worker.process import JOB_CANCEL_GRACE_S, WORKER_IDLE_TIMEOUT_S, WorkerLimits, WorkerProcess
 from quorate.control.execution.access import ANONYMOUS_CALLER, Role, require_role
 from quorate.model.problems import Refused
-from quorate.ports.worker import Worker, by_reference
+from quorate.ports.worker import Worker, pass_by_reference
 from quorate.runtime.threads import cpu_time_callback
 
 LIMITS = WorkerLimits(time_s=1000, memory_mib=200, nice=1)
@@ -61,11 +61,11 @@ async def test_job_gets_copies_and_references_and_passes_errors_on(process: Work
     worker: Worker = process if is_real else MemoryWorker()
     numbers, queue = list(range(100_000)), asyncio.Queue[int]()
     assert await worker.run(methodcaller("pop"), numbers) == numbers[-1]
-    assert await worker.run(methodcaller("pop"), by_reference(numbers)) == numbers[-1] + 1
-    await worker.run(methodcaller("put", 7), by_reference(queue))
+    assert await worker.run(methodcaller("pop"), pass_by_reference(numbers)) == numbers[-1] + 1
+    await worker.run(methodcaller("put", 7), pass_by_reference(queue))
     assert queue.get_nowait() == 7
     with pytest.raises(asyncio.QueueEmpty):
-        await worker.run(methodcaller("get_nowait"), by_reference(queue))
+        await worker.run(methodcaller("get_nowait"), pass_by_reference(queue))
     with pytest.raises(Refused) as refused:
         await worker.run(require_role, ANONYMOUS_CALLER, Role.VIEWER)
     assert refused.value.problems[0].code == "certificate_unknown"
@@ -85,7 +85,7 @@ async def test_callback_counts_for_the_caller_and_ends_with_the_job() -> None:
             ended.set()
 
     previous = cpu_time_callback.set(steps_s.append)
-    job = asyncio.create_task(MemoryWorker().run(methodcaller("__call__"), by_reference(read)))
+    job = asyncio.create_task(MemoryWorker().run(methodcaller("__call__"), pass_by_reference(read)))
     cpu_time_callback.reset(previous)
     await began.wait()
     assert sum(steps_s) >= 0.02

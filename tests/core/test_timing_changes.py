@@ -14,9 +14,9 @@ from quorate.core.authority.timings import DEFAULT_TIMINGS, WIDE_TIMINGS, Timing
 from quorate.core.incidents.lease_expiry import LEASE_REGAIN_REPORT_DELAY_S, LeaseExpiryTracker, suspension_downtime_s
 from quorate.core.timings.member_timings import is_profile_applied, must_restart_member
 from quorate.core.timings.suspend_limits import suspend_obstacle, update_node_liveness
-from quorate.core.timings.timing_advice import short_lease_warnings, takeover_bound_s
+from quorate.core.timings.timing_advice import max_takeover_delay_s, short_lease_warnings
 from quorate.model import keys
-from quorate.model.cluster.lease_expiry import PAUSE_RETENTION_S, LeaseExpiryStatus
+from quorate.model.cluster.lease_expiry import NODE_PAUSE_RETENTION_S, LeaseExpiryStatus
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec, ProfileName
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.store_member import EtcdMemberStatus
@@ -71,7 +71,7 @@ def test_lease_shrinks_only_after_all_members_have_the_quicker_timings() -> None
 def test_takeover_bound_of_two_nodes_includes_the_start_of_a_member(spec: QuorumSpec, bound_s: float) -> None:
     cluster = changing("default", "default", DEFAULT_TIMINGS, 270, 270)
     cluster.put(keys.SPEC_QUORUM, spec)
-    assert takeover_bound_s(cluster.view, DEFAULT_TIMINGS) == pytest.approx(bound_s, abs=0.01)
+    assert max_takeover_delay_s(cluster.view, DEFAULT_TIMINGS) == pytest.approx(bound_s, abs=0.01)
 
 
 def with_groups() -> Cluster:
@@ -154,4 +154,4 @@ def test_stalls_are_advice_until_the_lease_is_longer_or_30_days_have_passed() ->
     (advice,) = short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20)
     assert advice.what.startswith("node n2 stalled for 2.4 s (the longest of 2 times in 30 days); a lease of 4 s")
     assert short_lease_warnings(cluster.view, WIDE_TIMINGS, WALL_S + 20) == []
-    assert short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20 + PAUSE_RETENTION_S) == []
+    assert short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20 + NODE_PAUSE_RETENTION_S) == []

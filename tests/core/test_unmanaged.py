@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.control.queries.blocked_actions import unmanaged_server_problems
-from quorate.core.group_run.unmanaged import LeaseValidity, unmanaged_obstacle, vm_action
+from quorate.core.group_run.unmanaged import LeaseValidity, decide_vm_action, unmanaged_server_obstacle
 from quorate.model import keys
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.resources.unmanaged import UnmanagedServer, UnmanagedServersStatus
@@ -21,7 +21,7 @@ def cluster_with(kind: str) -> Cluster:
 
 
 def obstacle(cluster: Cluster) -> tuple[str, int] | None:
-    found = unmanaged_obstacle(cluster.view, 1, cluster.view.resources_of["g"].values())
+    found = unmanaged_server_obstacle(cluster.view, 1, cluster.view.resources_of["g"].values())
     return (found.code, found.node) if found is not None else None
 
 
@@ -73,8 +73,8 @@ def test_machine_is_stopped_only_if_it_can_be_a_second_one(node: int, state: str
     cluster.status(states=state)
     given = {name: name not in lacks for name in ("may_stop", "is_guarded")}
     lease: LeaseValidity = "missing" if "has_lease" in lacks else "awaited" if "first_lease" in lacks else "valid"
-    assert vm_action(cluster.view, "r", node, lease=lease, **given) == action
+    assert decide_vm_action(cluster.view, "r", node, lease=lease, **given) == action
 
 
 def test_restarted_daemon_stops_no_machine_before_it_has_read_the_store() -> None:
-    assert vm_action(Cluster().view, "r", 1, may_stop=True, lease="valid", is_guarded=True) == "undecided"
+    assert decide_vm_action(Cluster().view, "r", 1, may_stop=True, lease="valid", is_guarded=True) == "undecided"

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from decisions.group_stage import GroupStage
 from quorate.core.placement.filters import allowed_nodes, incompatible_groups
 from quorate.core.placement.state import PlacementState
-from quorate.model.resources.workload import STOPPED_STATES, Assignment, is_desired_online
+from quorate.model.resources.workload import STOPPED_STATES, Assignment, should_group_be_online
 from quorate.runtime.overriding import override
 
 
@@ -161,7 +161,7 @@ def test_after_random_events_no_placement_rule_is_broken_and_groups_run_if_possi
     view = stage.cluster.view
     cured(stage, sorted(view.nodes))
     for group in GROUPS:
-        if is_desired_online(view.intent(group)) and not stage.active(group):
+        if should_group_be_online(view.intent(group)) and not stage.active(group):
             reasons = list(stage.why(group))
             assert any(words in line for line in reasons for words in OBSTACLES), (group, reasons)
 

@@ -12,10 +12,10 @@ from quorate.model.common_properties import (
     to_record_fields,
 )
 from quorate.model.resources.properties import PropertyKind, PropertyValue
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 
 UNITS = {"ms": 0.001, "s": 1.0, "min": 60.0, "h": 3600.0}
-WORDS: dict[str, PropertyValue] = {"yes": True, "no": False, "never": NEVER_MS}
+WORDS: dict[str, PropertyValue] = {"yes": True, "no": False, "never": UINT32_MAX}
 
 
 def seconds(amount: str, unit: str) -> float:

@@ -7,7 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from quorate.files.mounts import Mount, is_in_fstab, is_mounted_anywhere, mount_of, mounts_are_shared, mounts_of_device
+from quorate.files.mounts import (
+    Mount,
+    find_containing_mount,
+    is_in_fstab,
+    is_mounted_anywhere,
+    is_root_mount_shared,
+    mounts_of_device,
+)
 
 
 def test_mount_of_a_path_is_the_deepest_one_and_then_the_newest_one(tmp_path: Path) -> None:
@@ -17,7 +24,7 @@ def test_mount_of_a_path_is_the_deepest_one_and_then_the_newest_one(tmp_path: Pa
         "30 21 0:40 / /srv/q\\040x rw shared:3 - nfs4 server:/q rw\n"
         "31 21 0:41 / /srv/q\\040x rw shared:4 - xfs /dev/sdb rw\n"
     )
-    assert mount_of(Path("/srv/q x/deep"), info) == Mount(
+    assert find_containing_mount(Path("/srv/q x/deep"), info) == Mount(
         Path("/srv/q x"),
         "xfs",
         "/dev/sdb",
@@ -28,7 +35,7 @@ def test_mount_of_a_path_is_the_deepest_one_and_then_the_newest_one(tmp_path: Pa
         device=os.makedev(0, 41),
         options=frozenset({"rw"}),
     )
-    assert mount_of(Path("/srv/qq"), info).type == "ext4"
+    assert find_containing_mount(Path("/srv/qq"), info).type == "ext4"
 
 
 def test_mounts_of_a_logical_volume_are_found_under_its_other_name(tmp_path: Path) -> None:
@@ -45,8 +52,8 @@ def test_directory_with_an_unusual_name_does_not_hide_other_mounts(tmp_path: Pat
     info.write_bytes(
         b"30 21 0:40 / /home/ann/%b rw - fuse sshfs rw\n21 1 8:1 / / rw shared:1 - ext4 /dev/sda1 rw\n" % name
     )
-    assert mount_of(Path("/srv"), info).type == "ext4"
-    assert mounts_are_shared(info)
+    assert find_containing_mount(Path("/srv"), info).type == "ext4"
+    assert is_root_mount_shared(info)
 
 
 SHARE = "30 21 0:40 / /srv rw - nfs4 server:/data rw\n"

@@ -23,7 +23,7 @@ from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.ports.alerts import AlertMessage
 from quorate.ports.quorum_storage import ClaimRefused, RaftPosition
 from quorate.resources import BUILT_IN_TYPES, find_manifest
-from quorate.resources.loading.custom_types import TypeLoadError, load_type_from
+from quorate.resources.loading.custom_types import TypeLoadError, load_type_class
 from quorate.sdk.facilities import CannotStart, Program
 
 PAGE = Path(__file__).parents[2] / "docs/reference/paths.md"
@@ -232,7 +232,7 @@ async def test_root_runs_no_fence_agent_that_a_user_can_replace(home: Path, tmp_
 def test_root_loads_no_type_below_a_directory_of_a_user(home: Path) -> None:
     (home / "bin/own.py").touch()
     with pytest.raises(TypeLoadError, match="user nobody can change the directory"):
-        load_type_from(home / "bin/own.py")
+        load_type_class(home / "bin/own.py")
 
 
 @pytest.mark.root

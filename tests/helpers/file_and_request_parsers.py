@@ -39,13 +39,19 @@ from quorate.control.events.stream import EventBus
 from quorate.control.execution.access import local_caller
 from quorate.control.execution.secret_values import decrypt_secrets
 from quorate.core.view.cluster_view import ClusterView
-from quorate.files.mounts import mount_of
+from quorate.files.mounts import find_containing_mount
 from quorate.importers.keepalived import import_keepalived
 from quorate.importers.pacemaker import import_pacemaker
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.cluster.fencing import FenceDevice
-from quorate.model.history.changes import MAX_COMPRESSED_BYTES, ChangeEditsRecord, KeyEdit, pack_edits, unpack_edits
+from quorate.model.history.changes import (
+    MAX_COMPRESSED_EDIT_BYTES,
+    ChangeEditsRecord,
+    KeyEdit,
+    pack_edits,
+    unpack_edits,
+)
 from quorate.model.problems import Refused, has_errors
 from quorate.model.resources.workload import GroupSpec
 from quorate.model.security.secret import Secret, fence_associated_data
@@ -142,7 +148,7 @@ def read_mounts(name: bytes) -> None:
     for code in b"\\ \t\n":
         name = name.replace(bytes([code]), b"\\%03o" % code)
     lines = b"21 1 8:1 / / rw - ext4 /dev/sda1 rw\n30 21 0:40 / /home/%b rw - fuse %b rw\n" % (name, name)
-    assert in_file(lambda path: mount_of(Path("/nowhere"), path))(lines).type == "ext4"
+    assert in_file(lambda path: find_containing_mount(Path("/nowhere"), path))(lines).type == "ext4"
 
 
 def read_watch(data: bytes) -> None:
@@ -256,7 +262,7 @@ PARSERS: Final = {
         lambda data: unpack_edits(decode(data, ChangeEditsRecord), "it"),
         (encode(pack_edits(EDITS)), encode(ChangeEditsRecord(packed=zlib.compress(encode(EDITS))))),
         (CorruptData,),
-        max_bytes=MAX_COMPRESSED_BYTES,
+        max_bytes=MAX_COMPRESSED_EDIT_BYTES,
     ),
     "compressed former values": Parser(
         lambda data: unpack_edits(ChangeEditsRecord(packed=zlib.compress(data, 1)), "it"),

@@ -6,12 +6,12 @@ import functools
 from typing import NamedTuple
 
 from quorate.api.handlers.configuration_input import read_configuration
-from quorate.cli.commands.config.importing import manifest_or_reason
+from quorate.cli.commands.config.importing import load_manifest_or_error
 from quorate.importers.pacemaker import import_pacemaker
 from quorate.importers.report import ImportResult
 from quorate.schema.configuration import Configuration, ResourceEntry
 
-installed_type = functools.cache(manifest_or_reason)
+installed_type = functools.cache(load_manifest_or_error)
 
 
 class Result(NamedTuple):

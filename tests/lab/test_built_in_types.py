@@ -13,7 +13,7 @@ from real_nodes.made_labs import machine_alone, namespaced
 
 from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
 from quorate.lab.scenario import CLI_ARGV
-from quorate.lab.type_check.on_machine import run_conformance_test_on
+from quorate.lab.type_check.on_machine import run_conformance_test_in_lab
 from quorate.lab.type_check.replicas import (
     TEST_GROUP_NAME,
     TEST_VIRTUAL_IP,
@@ -49,7 +49,7 @@ def check_on_a_machine(name: str, tmp_path: Path) -> None:
     case, needs_systemd = BY_TYPE[name], "unit" in find_manifest(name).handle_kinds
     with empty_disk(tmp_path / "image") as disk, machine_alone("kit", systemd=needs_systemd) as lab:
         prepare(lab, lab.machine(1), f"ln -s {disk} {DISK}\n{case.preparation}")
-        checks = list(run_conformance_test_on(lab, name, case.properties, print))
+        checks = list(run_conformance_test_in_lab(lab, name, case.properties, print))
     print(*checks, sep="\n")
     assert [check for check in checks if check.fault and not check.advice] == []
     assert len(checks) > 4, "it has started"

@@ -19,7 +19,7 @@ from test_replicated_database import COMMANDS, OPTIONS
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import CLI_ARGV
 from quorate.lab.type_check.replicas import check_replicas
-from quorate.resources.loading.custom_types import load_type_from
+from quorate.resources.loading.custom_types import load_type_class
 from quorate.resources.postgresql.config.manifest import MANIFEST
 
 pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(600), pytest.mark.needs("postgresql")]
@@ -55,7 +55,7 @@ def test_no_acknowledged_commit_is_lost_if_each_kind_of_failure_happens_twice() 
 def test_check_notices_a_type_that_acknowledges_too_early(tmp_path: Path) -> None:
     file = tmp_path / "careless.py"
     file.write_text(CARELESS)
-    checks = check_replicas(load_type_from(file).manifest, file, OPTIONS, COMMANDS, 70, 1, print)
+    checks = check_replicas(load_type_class(file).manifest, file, OPTIONS, COMMANDS, 70, 1, print)
     assert "acknowledged changes are missing" in checks[-1].fault
 
 

@@ -7,7 +7,7 @@ import pytest
 from decisions.reader_stage import ReaderStage
 from decisions.replay import replay
 from quorate.control.execution.pagination import UNPAGINATED_REQUEST
-from quorate.control.local_time import format_at_time
+from quorate.control.local_time import format_time_suffix
 from quorate.control.queries.failures import MAX_GROUPS_TO_DIAGNOSE
 from quorate.control.queries.incidents import list_incidents
 from quorate.control.queries.status import cluster_status
@@ -52,7 +52,7 @@ def test_new_group_has_an_uptime_only_after_an_hour_or_after_downtime() -> None:
 def test_time_has_a_day_and_a_year_only_if_they_are_not_the_present_ones() -> None:
     stage = after()
     now_s = stage.wall_time_s()
-    assert [format_at_time(stage.view, now_s, now_s + later_s) for later_s in (-60, 75, -86_400, -20 * 86_400)] == [
+    assert [format_time_suffix(stage.view, now_s, now_s + later_s) for later_s in (-60, 75, -86_400, -20 * 86_400)] == [
         " at 07:59",
         " at 08:01:15",
         " on 14 Jan at 08:00",

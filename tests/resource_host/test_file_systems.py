@@ -20,7 +20,7 @@ from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 
 from quorate.adapters import file_systems
 from quorate.adapters.hidden_holders import list_suspected_holders
-from quorate.files.mounts import mount_of, mounts_of_device
+from quorate.files.mounts import find_containing_mount, mounts_of_device
 from quorate.files.unmounting import unmount_all
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
@@ -201,7 +201,7 @@ def test_user_who_renames_a_directory_above_the_mount_gets_no_mount_on_the_syste
         service.state(ReportedState.STARTING)
         assert "app is a symbolic link of user nobody" in service.state(ReportedState.FAILED).detail
         assert file_systems.is_released(disk[0])
-        assert mount_of(system / "data").source == "system"
+        assert find_containing_mount(system / "data").source == "system"
     finally:
         subprocess.run(("umount", system / "data"), check=False)
 
@@ -213,7 +213,7 @@ def test_setuid_programs_and_devices_work_only_if_the_options_allow_them(
     point, both = tmp_path / "data", {"nosuid", "nodev"}
     for token, (options, wanted) in enumerate((("", both), ("defaults", both), ("suid,noatime", {"nodev"})), 1):
         bring_online(service, opened(disk, point, options=options), token)
-        assert mount_of(point).options & both == wanted
+        assert find_containing_mount(point).options & both == wanted
         service.send(Offline("r", token))
         service.state(ReportedState.OFFLINE)
 
@@ -222,7 +222,7 @@ def test_setuid_programs_and_devices_work_only_if_the_options_allow_them(
 def test_process_that_has_the_number_of_a_previous_holder_gets_no_signal(disk: tuple[str, str], tmp_path: Path) -> None:
     mount("--mkdir", disk[0], tmp_path / "data")
     with writer(tmp_path / "data") as program, writer(tmp_path) as other:
-        (holder,) = file_systems.find_holders(mount_of(tmp_path / "data"))
+        (holder,) = file_systems.find_holders(find_containing_mount(tmp_path / "data"))
         dataclasses.replace(holder, pid=other.pid).send(signal.SIGKILL)
         holder.send(signal.SIGKILL)
         other.terminate()
@@ -232,7 +232,7 @@ def test_process_that_has_the_number_of_a_previous_holder_gets_no_signal(disk: t
 def test_unmount_does_not_follow_a_link_that_has_replaced_a_directory_above_the_mount(tmp_path: Path) -> None:
     for name in ("home", "system"):
         mount("--mkdir", "-t", "tmpfs", name, tmp_path / name / "data")
-    found = mount_of(tmp_path / "home/data")
+    found = find_containing_mount(tmp_path / "home/data")
     (tmp_path / "home").rename(tmp_path / "moved")
     (tmp_path / "home").symlink_to(tmp_path / "system")
     try:
@@ -355,7 +355,7 @@ def test_unused_file_system_is_unmounted_before_its_end_is_proven(disk: tuple[st
     """With Linux 6.1, the unmount of ext4 writes the superblock, even after a shutdown."""
     device, number = disk[0], file_systems.device_number(disk[0])
     mount("--mkdir", device, tmp_path / "data")
-    handle = file_systems.force_release(device, number)
+    handle = file_systems.fork_device_release(device, number)
     ending = os.waitid(os.P_PIDFD, handle, os.WEXITED)
     os.close(handle)
     assert ending is not None
@@ -368,7 +368,7 @@ def test_mount_that_a_lease_has_left_is_removed_before_the_disk_is_reserved(
 ) -> None:
     """A loop device cannot be reserved, so the start gets no further than that."""
     mount("--mkdir", disk[0], tmp_path / "data")
-    file_systems.shut_down_file_system(mount_of(tmp_path / "data"))
+    file_systems.shut_down_file_system(find_containing_mount(tmp_path / "data"))
     service.send(opened(disk, tmp_path / "data", reservation="required"), Online("r", 1))
     service.until(lambda report: "reserv" in repr(report))
     assert file_systems.is_released(disk[0])
@@ -410,7 +410,7 @@ def test_file_system_is_shut_down_at_all_its_mounts(disk: tuple[str, str], tmp_p
 
 def test_process_that_ends_a_file_system_ends_after_an_unexpected_error() -> None:
     try:
-        handle = file_systems.force_release("no path\0", 0)
+        handle = file_systems.fork_device_release("no path\0", 0)
     except ValueError:
         os._exit(77)  # only the new process comes here, and would run the other tests too
     result = os.waitid(os.P_PIDFD, handle, os.WEXITED)
@@ -454,7 +454,7 @@ def test_sentinel_removes_the_mount_copy_of_a_user_and_only_names_that_of_root(
     mount("--mkdir", device, tmp_path / "data")
     with waiting(*AS_NOBODY, "unshare", "-Urm", *STUBBORN) as user, waiting("unshare", "-m", *STUBBORN) as root:
         unmount_all(mounts_of_device(device, number))
-        handle = file_systems.force_release(device, number)
+        handle = file_systems.fork_device_release(device, number)
         ending = os.waitid(os.P_PIDFD, handle, os.WEXITED)
         os.close(handle)
         assert ending is not None

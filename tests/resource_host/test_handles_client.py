@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from real_nodes.host_under_test import SentinelEnd
 
-from quorate.resource_host.facilities.handles import RESPONSE_TIMEOUT_S, HandlesClient
+from quorate.resource_host.facilities.handles import HANDLE_REGISTRATION_TIMEOUT_S, HandlesClient
 from quorate.wire.handles import ProcessHandle
 
 
@@ -20,7 +20,7 @@ async def test_response_of_the_sentinel_counts_if_the_host_could_not_read_it_in_
     await client.register("r", ProcessHandle(1, 1))
     request = asyncio.create_task(client.register("r", ProcessHandle(2, 2)))
     await asyncio.sleep(0)
-    time.sleep(RESPONSE_TIMEOUT_S + 0.1)  # noqa: ASYNC251 - nothing else may run
+    time.sleep(HANDLE_REGISTRATION_TIMEOUT_S + 0.1)  # noqa: ASYNC251 - nothing else may run
     await request
     assert len(sentinel.held) == 2
     client.close()

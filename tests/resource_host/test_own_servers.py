@@ -20,9 +20,9 @@ from own_user import OWN_USER
 
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.resources import BUILT_IN_TYPES, TYPE_FACTORY_BY_PREFIX, find_manifest, find_type
-from quorate.resources.existing_data import require_no_server
+from quorate.resources.existing_data import require_no_unmanaged_server
 from quorate.resources.redis.manifest import Settings
-from quorate.resources.redis.server import server_ports
+from quorate.resources.redis.server import redis_port_checker
 from quorate.resources.sandboxed_service import DaemonTracker
 from quorate.resources.server_ports import PortChecker
 from quorate.resources.server_processes import (
@@ -160,16 +160,16 @@ async def test_redis_needs_one_address_of_a_name_and_no_optional_one(
                 break
         else:
             pytest.fail("no two ports are free")
-        assert (await server_ports(settings).listen_error(SandboxWith(os.getpid())) == "") == is_content
+        assert (await redis_port_checker(settings).listen_error(SandboxWith(os.getpid())) == "") == is_content
 
 
 async def test_redis_is_found_through_a_link_but_its_repair_tool_is_not(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(tmp_path)
     key = ServerSearchKey("redis", str(tmp_path / "link"), OWN_USER)
     with lookalike("redis-check-rdb", tmp_path, name="redis-check-aof"):
-        await require_no_server(key)
+        await require_no_unmanaged_server(key)
     with lookalike("redis-check-rdb", tmp_path, name="redis-server"), pytest.raises(MissingForNow, match="still runs"):
-        await require_no_server(key)
+        await require_no_unmanaged_server(key)
 
 
 def test_container_is_the_child_of_its_monitor(tmp_path: Path) -> None:

@@ -230,7 +230,7 @@ async def test_new_minor_version_is_pending_until_the_restart(
     for program in PROGRAMS.iterdir():
         (directory / program.name).symlink_to(program)
     change(first, bin_directory=str(directory))
-    monkeypatch.setattr(reconfiguration, "POLL_INTERVAL_S", 0.0)
+    monkeypatch.setattr(reconfiguration, "CONFIG_POLL_INTERVAL_S", 0.0)
     await first.create()
     await replicas.promote(1, 1)
     await ask_as_host(first)
@@ -341,7 +341,7 @@ async def test_base_backups_use_the_wal_directory_and_their_failures_spare_the_p
     assert (await checkpoints(), os.listdir(log)) == (before, ["of somebody"])  # noqa: PTH208 - only names
     shutil.rmtree(log)
 
-    monkeypatch.setattr(rebuild, "MIN_BACKOFF_S", 3600.0)
+    monkeypatch.setattr(rebuild, "MIN_REBUILD_BACKOFF_S", 3600.0)
     (replicas.directory / "n1/unreadable").touch(0o000)
     seen = set[str]()
     for _ in range(3):

@@ -39,7 +39,7 @@ async def test_long_steps_with_the_same_text_never_repeat_a_report(monkeypatch: 
         while len(reports) < until:  # noqa: ASYNC110 - each turn of the loop brings a report
             await asyncio.sleep(0)
 
-    monkeypatch.setattr(progress, "PROGRESS_INTERVAL_S", 0.0)
+    monkeypatch.setattr(progress, "PROGRESS_REPORT_INTERVAL_S", 0.0)
     reports = Reports()
     for until in (2, 6):
         await progress.wait_with_progress(cast("Context", reports), "copying", copy(until))
@@ -51,7 +51,7 @@ async def test_start_that_waits_for_the_same_thing_never_repeats_a_report(monkey
         if len(reports) < 3:
             raise MissingForNow("the disk")
 
-    monkeypatch.setattr(instance, "RETRY_DELAY_S", 0.0)
+    monkeypatch.setattr(instance, "START_RETRY_DELAY_S", 0.0)
     monkeypatch.setattr(instance, "SHORT_FAULT_MS", 3_600_000)
     reports = Reports()
     await instance.start_with_retry(start, reports.report_progress)

@@ -24,7 +24,7 @@ from quorate.resources.replicated_disk.content import (
     parse_metadata,
 )
 from quorate.resources.replicated_disk.manifest import Settings
-from quorate.resources.replicated_disk.node_checks import content_checks
+from quorate.resources.replicated_disk.node_checks import check_disk_content
 from quorate.resources.replicated_disk.resource import ReplicatedDisk
 from quorate.sdk.memory import MemoryValues
 from quorate.sdk.replicated_type import Promotion
@@ -145,7 +145,7 @@ def test_disk_with_other_data_or_too_little_room_gets_no_resync(
     ],
 )
 def test_node_checks_its_disk(content: DiskContent, source: str | None, reasons: list[str]) -> None:
-    checks = content_checks(content, Settings("/dev/a", 0, 0, "none", source, 100, 0), "node1")
+    checks = check_disk_content(content, Settings("/dev/a", 0, 0, "none", source, 100, 0), "node1")
     assert [check.reason[: len(reason) or None] for check, reason in zip(checks, reasons, strict=True)] == reasons
 
 
@@ -275,7 +275,7 @@ def test_device_whose_disk_hangs_has_ended_only_if_the_disk_is_noted_as_failed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """DRBD stays in the state Failed for as long as a request hangs."""
-    monkeypatch.setattr(drbd, "MARKER_ROOT", tmp_path)
+    monkeypatch.setattr(drbd, "DRBD_MARKER_DIRECTORY", tmp_path)
     monkeypatch.setattr(drbd, "PROC_DRBD", tmp_path / "states")
     drbd.PROC_DRBD.write_text(STATES.replace("Diskless", "Failed"))
     assert not drbd.is_stopped(10)

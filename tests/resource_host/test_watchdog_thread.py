@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resource_host.watchdog_thread import EVENT_LOOP_PING_INTERVAL_S, MAX_CHECK_INTERVAL_S, WatchdogThread
+from quorate.resource_host.watchdog_thread import EVENT_LOOP_PING_INTERVAL_S, MAX_LEASE_CHECK_INTERVAL_S, WatchdogThread
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.lease_page import LeaseReader, LeaseWriter
 
@@ -70,7 +70,7 @@ def test_all_running_resources_must_end_when_the_lease_expires(watched: Watched)
     assert watched.check(LONG_S) == [{"r", "s"}]
     for resource in ("r", "s"):
         watched.keeper.remove_resource(resource)
-    assert watched.keeper.check_lease(LONG_S + 1.0) == MAX_CHECK_INTERVAL_S
+    assert watched.keeper.check_lease(LONG_S + 1.0) == MAX_LEASE_CHECK_INTERVAL_S
     watched.page.write(1, LONG_S + 60.0)
     watched.keeper.add_resource("s")
     assert watched.check(LONG_S + 1.0) == []

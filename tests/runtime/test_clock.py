@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.runtime.clock import running_time_s, set_frozen_time_source
+from quorate.runtime.clock import set_frozen_time_source, unfrozen_time_s
 
 
 def test_a_freeze_between_two_readings_is_not_running_time() -> None:
@@ -15,6 +15,6 @@ def test_a_freeze_between_two_readings_is_not_running_time() -> None:
 
     set_frozen_time_source(lambda: frozen_s)
     try:
-        assert running_time_s(read_after_freeze) == 70.0
+        assert unfrozen_time_s(read_after_freeze) == 70.0
     finally:
         set_frozen_time_source(lambda: 0.0)

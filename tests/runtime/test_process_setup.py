@@ -20,7 +20,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import check_proxy_password_exposure, load
 from quorate.runtime import process_setup
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.process_setup import DAEMON_NICE, can_raise_priority, raise_priority, set_proxy_environment
+from quorate.runtime.process_setup import DAEMON_NICE, raise_priority, set_proxy_environment, try_raise_priority
 from quorate.runtime.proxy import PROXY_URL_VARIABLE, STANDARD_PROXY_VARIABLES, Proxy
 from quorate.runtime.threads import in_thread
 
@@ -113,7 +113,7 @@ def test_user_cannot_run_a_file_that_only_root_may_run(tmp_path: Path) -> None:
 
 def test_priority_rises_exactly_if_the_check_says_that_it_can() -> None:
     with ThreadPoolExecutor(1) as thread:  # the check changes the nice value of its thread
-        is_allowed = thread.submit(can_raise_priority).result()
+        is_allowed = thread.submit(try_raise_priority).result()
     own = os.getpriority(os.PRIO_PROCESS, 0)
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, start_new_session=True) as child:
         raise_priority(child.pid)

@@ -13,7 +13,7 @@ from quorate.runtime.tasks import TASK_FAILURE_RETENTION_S, Supervisor, first_co
 
 @pytest.fixture(autouse=True)
 def short_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tasks, "MIN_BACKOFF_S", 0.001)
+    monkeypatch.setattr(tasks, "MIN_RESTART_BACKOFF_S", 0.001)
 
 
 async def fail(error: Exception) -> None:

@@ -16,7 +16,7 @@ from simulator.run import replay_command
 
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.timings import effective_timings
-from quorate.core.failover.hanging_disk import NODE_RESET_DELAY_S
+from quorate.core.failover.hanging_disk import HUNG_DISK_RESET_DELAY_S
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.workload import ResourceFlags
@@ -187,7 +187,7 @@ def test_node_with_a_hanging_disk_waits_for_the_reports_of_others_before_its_res
     loop = site.daemons()[owner]
     loop.on_resource_state("g1", "g1b", "unable_to_stop", "its disk hangs", ResourceFlags(disk_hangs=True))
     site.nodes[owner].service.step()
-    site.wait(NODE_RESET_DELAY_S - 1.0)
+    site.wait(HUNG_DISK_RESET_DELAY_S - 1.0)
     assert not loop.membership.is_giving_up
     site.wait(2.0)
     assert loop.membership.is_giving_up

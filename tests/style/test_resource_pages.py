@@ -7,7 +7,7 @@ from typing import get_args
 
 from quorate.control.queries.failures import ResourceFlagName
 from quorate.model.common_properties import RESOURCE_PROPERTIES
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 
 PAGE = (Path(__file__).parents[2] / "docs/reference/resources.md").read_text()
 
@@ -23,7 +23,7 @@ def test_every_common_property_of_resources_is_documented_correctly() -> None:
         if definition.default is not None:
             assert row[4] == str(definition.default), definition.name
         if definition.minimum is not None:
-            maximum = "all-ones" if definition.maximum == NEVER_MS else f"{definition.maximum:g}"
+            maximum = "all-ones" if definition.maximum == UINT32_MAX else f"{definition.maximum:g}"
             assert row[3] == f"{definition.minimum:g}–{maximum}", definition.name
 
 

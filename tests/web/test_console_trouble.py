@@ -20,10 +20,10 @@ from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.output.service_templates import SERVICE_TEMPLATES
-from quorate.ports.worker import by_reference
+from quorate.ports.worker import pass_by_reference
 from quorate.schema.support import ResourceLog, ResourceLogRequest
 from quorate.web.pages.remedies import parse_remedy
-from quorate.web.pages.settings import GENERAL_SECTION, format_value, parse_value, section_of
+from quorate.web.pages.settings import GENERAL_SECTION, format_value, parse_value, section_heading
 
 __all__ = ["browser"]
 PAGES = ("/", "/groups", "/groups/web", "/resources/web%2Fsite", "/nodes", "/nodes/node1", "/nodes/node2", "/quorum")
@@ -157,7 +157,7 @@ async def test_page_does_not_wait_for_a_node_that_is_slow_with_its_log(admin: Br
 async def test_pages_do_not_wait_for_the_first_forecast(admin: Browser) -> None:
     may_go_on = asyncio.Event()
     async with asyncio.TaskGroup() as tasks:
-        tasks.create_task(admin.world.workers["forecast"].run(methodcaller("wait"), by_reference(may_go_on)))
+        tasks.create_task(admin.world.workers["forecast"].run(methodcaller("wait"), pass_by_reference(may_go_on)))
         try:
             page = await read(admin, "/")
         finally:
@@ -205,7 +205,7 @@ async def test_list_of_groups_shows_and_finds_addresses(admin: Browser) -> None:
 def test_only_few_settings_have_no_heading_of_their_own() -> None:
     names = {one.name for kind in ("cluster", "group", "resource") for one in PROPERTY_SCHEMAS[kind].settable}
     general = {"description", "managed_by", "address", "time_zone", "default_network_role"}
-    assert {name for name in names if section_of(name) == GENERAL_SECTION} == general
+    assert {name for name in names if section_heading(name) == GENERAL_SECTION} == general
 
 
 async def test_settings_have_units_and_words_and_the_changed_ones_come_first(admin: Browser) -> None:

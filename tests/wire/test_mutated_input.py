@@ -292,7 +292,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     ),
     "keys of a disk": Parser(scsi.decode_keys, (struct.pack(">II2Q", 1, 16, 5, 6),), (scsi.ScsiError,)),
     "packet with a permit": Parser(
-        lambda data: probe_permit.probe_reply(data, [KEY]),
+        lambda data: probe_permit.build_probe_reply(data, [KEY]),
         (probe_permit.create_permit(bytes(16), KEY) + bytes(99),),
         (),
     ),

@@ -12,7 +12,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from quorate.files.paths import locate_file, open_regular, write_file
+from quorate.files.paths import locate_file, open_regular_file, write_file
 from quorate.model.backup.archive import BackupManifest
 from quorate.model.problems import Problem, Refused, error
 
@@ -58,7 +58,7 @@ def read_backup(path: Path) -> bytes:
     """Return the bytes of a backup file. May raise Refused."""
     try:
         with locate_file(str(path.absolute())) as location:
-            descriptor = open_regular(location.directory, location.name, os.O_RDONLY)
+            descriptor = open_regular_file(location.directory, location.name, os.O_RDONLY)
         with os.fdopen(descriptor, "rb") as file:
             size_bytes = os.fstat(descriptor).st_size
             if size_bytes > MAX_BACKUP_BYTES:

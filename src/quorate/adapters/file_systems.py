@@ -41,7 +41,7 @@ SHUTDOWN_CAPABLE_FS_TYPES: Final = frozenset({"ext4", "xfs"})
 SHUTDOWN_MARKER_DIRECTORY: Final = Path("/run/quorate/ended-file-systems")
 IO_DRAIN_TIMEOUT_S: Final = 5.0
 """Seconds to wait for in-flight writes to reach the device after a shutdown."""
-KILL_GRACE_S: Final = 0.01
+FS_SHUTDOWN_DELAY_S: Final = 0.01
 UNMOUNT_RETRY_DELAY_S: Final = 0.1
 MAX_UNMOUNT_ATTEMPTS: Final = 20
 
@@ -80,7 +80,7 @@ def resolve_device_path(device: str) -> str:
     return device if is_network_source(device) else os.path.realpath(device)
 
 
-def mounts_of(device: str) -> list[Mount]:
+def find_mounts(device: str) -> list[Mount]:
     """Return all mounts of a device or of a network file system. Raises OSError if this node has no such device."""
     return mounts_of_source(device) if is_network_source(device) else mounts_of_device(device, device_number(device))
 
@@ -281,7 +281,7 @@ def _release_marker_path(number: int) -> Path:
     return SHUTDOWN_MARKER_DIRECTORY / f"{os.major(number)}:{os.minor(number)}.ended"
 
 
-def force_release(device: str, number: int) -> int:
+def fork_device_release(device: str, number: int) -> int:
     """Fork a child that stops all writes from this node to a block device, and return the child's pidfd.
 
     Call this again after the child exits. Return -1 if an earlier child has succeeded. May raise OSError.
@@ -296,7 +296,7 @@ def force_release(device: str, number: int) -> int:
     return os.pidfd_open(child)
 
 
-def force_release_network_fs(source: str) -> int:
+def fork_network_fs_release(source: str) -> int:
     """Fork a child that kills the processes using a network file system and unmounts it. Return the child's pidfd.
 
     Call this again after the child exits. Return -1 if the file system is no longer mounted. May raise OSError.
@@ -343,7 +343,7 @@ def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn
         with contextlib.suppress(OSError):
             # This process can hang on unresponsive storage, so it must not hold its parent's sockets.
             os.closerange(0, os.sysconf("SC_OPEN_MAX"))
-            time.sleep(KILL_GRACE_S)
+            time.sleep(FS_SHUTDOWN_DELAY_S)
             for mount in mounts:
                 if mount.type in SHUTDOWN_CAPABLE_FS_TYPES:
                     shut_down_file_system(mount)

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from quorate.files.paths import UnsafePath, locate_file, open_regular
+from quorate.files.paths import UnsafePath, locate_file, open_regular_file
 from quorate.model.backup.checkpoint import MAX_CHECKPOINT_KIB, FileEntry, FileTree
 from quorate.model.base import LocalValue
 
@@ -155,7 +155,7 @@ def _read(found: _TreeEntry) -> FileEntry:
     if stat.S_ISDIR(status.st_mode):
         return _make_entry(path, found.opened, status, b"")
     try:
-        descriptor = open_regular(found.directory, found.name, os.O_RDONLY)
+        descriptor = open_regular_file(found.directory, found.name, os.O_RDONLY)
     except (FileNotFoundError, UnsafePath) as problem:
         raise TreeModifiedError(f"{path} was replaced while it was read: it is not a file any more") from problem
     with os.fdopen(descriptor, "rb") as file:

@@ -27,9 +27,9 @@ _NS_GET_USERNS: Final = 0xB701
 _NS_GET_OWNER_UID: Final = 0xB704
 REASON_FD_IN_SOCKET: Final = "may have one of its files in a socket"
 REASON_FILE_MAPPED: Final = "has one of its files in memory"
-FD_RECEIVE_GRACE_S: Final = 1.0
+QUEUED_FD_GRACE_PERIOD_S: Final = 1.0
 """Seconds within which a normal program receives a file descriptor that was passed to it."""
-FD_QUEUE_SAMPLE_COUNT: Final = 50
+QUEUED_FD_POLL_COUNT: Final = 50
 UID_MIN: Final = 1000
 """The lowest UID of a regular user: the default of UID_MIN in login.defs(5)."""
 _FILES_IN_SOCKET: Final = re.compile(rb"^scm_fds:\s*[1-9]", re.MULTILINE)
@@ -76,8 +76,8 @@ def kill_unprivileged_holders(source: str, number: int) -> list[str]:
     """
     found, named = _suspects(source, number), list[str]()
     chosen = REASON_FD_IN_SOCKET if set(found.values()) == {REASON_FD_IN_SOCKET} else REASON_FILE_MAPPED
-    for _ in range(FD_QUEUE_SAMPLE_COUNT if chosen == REASON_FD_IN_SOCKET else 0):
-        time.sleep(FD_RECEIVE_GRACE_S / FD_QUEUE_SAMPLE_COUNT)
+    for _ in range(QUEUED_FD_POLL_COUNT if chosen == REASON_FD_IN_SOCKET else 0):
+        time.sleep(QUEUED_FD_GRACE_PERIOD_S / QUEUED_FD_POLL_COUNT)
         found = {
             one: chosen for one in found if _is_regular_user(one) and _holding_reason(one, source, number) == chosen
         }

@@ -11,7 +11,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from quorate.files.cgroups import cgroup_directory, kill_processes_in
+from quorate.files.cgroups import cgroup_directory, kill_cgroup_processes
 from quorate.model.base import LocalValue
 from quorate.model.resources import unit_analysis
 from quorate.model.resources.unit_analysis import UnitAnalysis
@@ -20,13 +20,13 @@ from quorate.runtime.process_setup import tool_environment
 
 SYSTEMD_RUNTIME_DIRECTORY: Final = Path("/run/systemd/system")
 """This directory exists only if the machine was booted with systemd (sd_booted(3))."""
-KILL_INTERVAL_S: Final = 0.02
-RESPONSE_TIMEOUT_S: Final = 30.0
+UNIT_KILL_RETRY_INTERVAL_S: Final = 0.02
+SYSTEMCTL_TIMEOUT_S: Final = 30.0
 """Timeout in seconds for a response from systemd, which is unresponsive while it reloads or re-executes."""
 RELOAD_TIMEOUT_S: Final = 180.0
 JOB_TIMEOUT_S: Final = 86_400.0
 """Last-resort timeout for a start or stop job. The unit's or resource's timeout normally comes first."""
-RETRY_INTERVAL_S: Final = 0.05
+SYSTEMCTL_RETRY_INTERVAL_S: Final = 0.05
 
 _STOP_COMMANDS: Final = ("ExecStop", "ExecStopPost")
 _STATE: Final = (
@@ -96,10 +96,10 @@ async def show_unit_properties(unit: str, *properties: str) -> dict[str, str]:
     May raise SystemdFailed.
     """
     try:
-        async with asyncio.timeout(RESPONSE_TIMEOUT_S):
+        async with asyncio.timeout(SYSTEMCTL_TIMEOUT_S):
             output = await _systemctl("show", f"--property={','.join(properties)}", "--", unit)
     except TimeoutError:
-        raise SystemdFailed(f"systemd did not respond within {RESPONSE_TIMEOUT_S:g} s") from None
+        raise SystemdFailed(f"systemd did not respond within {SYSTEMCTL_TIMEOUT_S:g} s") from None
     found = dict.fromkeys(properties, "")
     for name, _, value in (line.partition("=") for line in output.splitlines()):
         found[name] = f"{found.get(name, '')}\n{value}".strip()
@@ -171,14 +171,14 @@ async def daemon_reload() -> None:
     await _systemctl("daemon-reload", timeout_s=RELOAD_TIMEOUT_S)
 
 
-async def _systemctl(*arguments: str, timeout_s: float = RESPONSE_TIMEOUT_S) -> str:
-    for _ in range(round(RESPONSE_TIMEOUT_S / RETRY_INTERVAL_S)):
+async def _systemctl(*arguments: str, timeout_s: float = SYSTEMCTL_TIMEOUT_S) -> str:
+    for _ in range(round(SYSTEMCTL_TIMEOUT_S / SYSTEMCTL_RETRY_INTERVAL_S)):
         try:
             return await _run(arguments, timeout_s)
         except SystemdFailed as problem:
             if not _NOT_REACHED.search(str(problem)):
                 raise
-        await asyncio.sleep(RETRY_INTERVAL_S)
+        await asyncio.sleep(SYSTEMCTL_RETRY_INTERVAL_S)
     return await _run(arguments, timeout_s)
 
 
@@ -202,5 +202,5 @@ async def kill_unit(cgroup: str) -> None:
 
     One kill is not enough, because systemd can run more commands afterwards (ExecStopPost=).
     """
-    while kill_processes_in(cgroup_directory(cgroup)):  # noqa: ASYNC110 - each check kills again
-        await asyncio.sleep(KILL_INTERVAL_S)
+    while kill_cgroup_processes(cgroup_directory(cgroup)):  # noqa: ASYNC110 - each check kills again
+        await asyncio.sleep(UNIT_KILL_RETRY_INTERVAL_S)

@@ -31,7 +31,7 @@ from quorate.api.metrics import METRICS_CONTENT_TYPE, render_metrics
 from quorate.api.query_parameters import check_query
 from quorate.api.routes import (
     CONFIG_COMPARE_PATH,
-    EVENT_PARAMETERS,
+    EVENT_QUERY_PARAMETERS,
     EVENTS_PATH,
     FORECAST_PATH,
     MAX_BODY_BYTES,
@@ -44,9 +44,9 @@ from quorate.api.routes import (
     Route,
 )
 from quorate.api.sign_in import SessionManager
-from quorate.api.stream import change_stream, event_stream
+from quorate.api.stream import stream_changes, stream_events
 from quorate.api.text_views import check_text_list_size, render_text, requested_text_width
-from quorate.api.worker_jobs import RawRequest, encode_openapi_document, handle_read_request, preview_response
+from quorate.api.worker_jobs import RawRequest, build_dry_run_response, encode_openapi_document, handle_read_request
 from quorate.control.events.stream import EventContext
 from quorate.control.execution.access import ANONYMOUS_CALLER, Caller, Role, require_role
 from quorate.control.execution.caller_context import restrict_context
@@ -80,7 +80,7 @@ log = logging.getLogger("quorate.api")
 NODE_QUERY_TIMEOUT_S: Final = 2.0
 """Timeout in seconds for querying another node while handling a request."""
 
-PREVIEW_CHECK_TIMEOUT_S: Final = 15.0
+DRY_RUN_RECHECK_TIMEOUT_S: Final = 15.0
 """Timeout for recomputing the preview for `if_preview`. Clients give up after 20 s and expect no change."""
 
 MAX_SIMULTANEOUS_JOINS: Final = 4
@@ -255,10 +255,12 @@ async def _check_preview(route: Route, call: ApiCall[Any], request: Request) -> 
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
     except DryRunFinished as previewed:
         try:
-            async with asyncio.timeout(PREVIEW_CHECK_TIMEOUT_S):
+            async with asyncio.timeout(DRY_RUN_RECHECK_TIMEOUT_S):
                 now = (await _compute_preview(call, route, previewed)).preview
         except TimeoutError:
-            raise Refused([error("preview_late", where="if_preview", seconds=f"{PREVIEW_CHECK_TIMEOUT_S:g}")]) from None
+            raise Refused(
+                [error("preview_late", where="if_preview", seconds=f"{DRY_RUN_RECHECK_TIMEOUT_S:g}")]
+            ) from None
         if now is not None and now.digest == request.query_params["if_preview"]:
             return
     raise Refused([error("preview_outdated", where="if_preview")])
@@ -267,7 +269,7 @@ async def _check_preview(route: Route, call: ApiCall[Any], request: Request) -> 
 async def _compute_preview(call: ApiCall[Any], route: Route, seen: DryRunFinished) -> ChangeResponse:
     current, index = freeze_context(call.context), ROUTES.index(route)
     return await call.worker.run(
-        preview_response, current, index, seen.result, seen.changed_view, has_changes=seen.has_changes
+        build_dry_run_response, current, index, seen.result, seen.changed_view, has_changes=seen.has_changes
     )
 
 
@@ -326,14 +328,14 @@ async def _forward_to_node(
 
 def _events_endpoint(context: EventContext) -> Endpoint:
     async def endpoint(request: Request) -> Response:
-        check_query(request.query_params, EVENT_PARAMETERS)
+        check_query(request.query_params, EVENT_QUERY_PARAMETERS)
         if parse_flag_parameter(request.query_params.get("changes"), "changes"):
-            stream = change_stream(context.events)
+            stream = stream_changes(context.events)
         else:
             after = request.headers.get("last-event-id") or request.query_params.get("after")
             kinds = frozenset(filter(None, request.query_params.get("kinds", "").split(",")))
             idle_s = parse_seconds_parameter(request.query_params.get("idle_s"), "idle_s")
-            stream = event_stream(context.events, after, kinds, idle_s)
+            stream = stream_events(context.events, after, kinds, idle_s)
         return StreamingResponse(request.state.share.paced(stream), media_type="text/event-stream", headers=_NO_STORE)
 
     return endpoint

@@ -58,7 +58,7 @@ def until_committed(view: ClusterView, done: ChangeResult) -> WaitCondition:
     return lambda view: "done"  # noqa: ARG005
 
 
-def changed_node_number(view: ClusterView, done: ChangeResult) -> int:
+def target_node_number(view: ClusterView, done: ChangeResult) -> int:
     """Return the number of the node that a change targets. `done` is the change's result. May raise Refused."""
     number = parse_uint(done.id)
     if number is None:

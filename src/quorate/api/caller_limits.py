@@ -26,7 +26,7 @@ MAX_THREADS_PER_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 3, Role.OPERATOR: 3,
 MAX_THREADS_PER_CALLER: Final = 2
 """Per viewer or operator. One thread remains for the other callers with that role."""
 MAX_OPEN_REQUESTS_PER_CALLER: Final = 48
-MAX_RUNNING_REQUESTS: Final = 4
+MAX_ACTIVE_REQUESTS_PER_CALLER: Final = 4
 """Maximum concurrent requests of a viewer, or concurrent queries of an operator, on one node.
 
 Each can take many megabytes. Also, the CPU share only delays requests that have not started."""
@@ -41,7 +41,7 @@ class _CallerUsage:
         self.open_requests = 0
         self._role = role
         self._threads = ThreadLimiter(MAX_THREADS_PER_CALLER, parent=threads) if role in _LIMITED else threads
-        self._running = asyncio.Semaphore(MAX_RUNNING_REQUESTS)
+        self._running = asyncio.Semaphore(MAX_ACTIVE_REQUESTS_PER_CALLER)
         self._turn = asyncio.Lock()
         self._used_until_s = 0.0
         """The time until which the caller's CPU share is used up, in seconds since boot."""

@@ -17,7 +17,7 @@ from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_before_vote_removal, steps_to_make_nodes_eligible
 from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.membership.eviction_steps import unmovable_groups, vote_removal_obstacle
-from quorate.core.membership.versions import software_of
+from quorate.core.membership.versions import reported_software
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.clones import is_clone_instance
@@ -26,9 +26,9 @@ from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.messages.message import with_node_prefix
-from quorate.model.problems import Problem, error, to_capped_problems, warning
+from quorate.model.problems import Problem, build_capped_problems, error, warning
 from quorate.model.resources.clones import strip_instance_suffix
-from quorate.model.resources.workload import CORE_GROUP_ID, is_desired_online, should_be_online
+from quorate.model.resources.workload import CORE_GROUP_ID, should_be_online, should_group_be_online
 
 MAX_REPORTED_REASONS: Final = 3
 
@@ -62,14 +62,14 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
         steps = "; ".join(found.remedies_for(why)) or details
         return error("group_does_not_run", where=name, group=name, reason=why, steps=steps)
 
-    return tuple(to_capped_problems(found.causes(), problem))
+    return tuple(build_capped_problems(found.causes(), problem))
 
 
 def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]:
     """Return the reasons why the group affected by a change is not ready yet, as a tuple of at most one warning."""
     view = context.view
     group = _group_of(view, done)
-    if group not in view.groups or not is_desired_online(view.intent(group)):
+    if group not in view.groups or not should_group_be_online(view.intent(group)):
         return ()
     if replica_request_node(view, done):
         return (replica_request_problem(view, done, context.wall_time_s()),)
@@ -106,7 +106,7 @@ def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tu
     intent = view.node_intent(node)
     if node not in view.nodes:
         return (error("deleted_meanwhile", name=done.name),)
-    if why := software_of(view, node).upgrade_problem:
+    if why := reported_software(view, node).upgrade_problem:
         return (error("node_not_upgraded", where=done.name, node=done.name, why=why),)
     if intent.eviction is None and not intent.drain:
         return (error("drain_cancelled", where=done.name, node=done.name),)

@@ -18,7 +18,7 @@ from quorate.control.execution.lookup import parse_uint
 from quorate.control.execution.names import unknown_value_error
 from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.model.base import DECODING_ERRORS, Value, prepare_for_decoding
-from quorate.model.problems import Problem, Refused, error, quote_name, to_capped_problems
+from quorate.model.problems import Problem, Refused, build_capped_problems, error, quote_name
 
 ValueT = TypeVar("ValueT", bound=Value)
 
@@ -32,7 +32,7 @@ def truncate_problems(problems: tuple[Problem, ...]) -> tuple[Problem, ...]:
     """Truncate a list of errors and warnings to the maximum for one API response. Idempotent."""
     if len(problems) <= MAX_SHOWN_PROBLEMS + 1:
         return problems
-    return tuple(to_capped_problems(problems, lambda problem: problem, MAX_SHOWN_PROBLEMS))
+    return tuple(build_capped_problems(problems, lambda problem: problem, MAX_SHOWN_PROBLEMS))
 
 
 def parse_body(data: bytes, kind: type[ValueT], *, is_large: bool = False) -> ValueT:
@@ -74,7 +74,7 @@ def parse_fields(raw: Mapping[str, Any], kind: type[ValueT]) -> ValueT:
         except DECODING_ERRORS as problem:
             why = str(problem)[:MAX_ERROR_CHARACTERS]  # the message can contain the whole invalid value
             problems.append(error("field_ill_typed", where=name, field=name, problem=why))
-    problems = to_capped_problems(unknown, lambda one: _unknown_field(one, fields)) + problems
+    problems = build_capped_problems(unknown, lambda one: _unknown_field(one, fields)) + problems
     missing = [name for name, field in fields.items() if field.required and name not in raw]
     problems += [error("field_missing", where=name, field=name) for name in missing]
     if problems:

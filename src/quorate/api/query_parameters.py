@@ -16,7 +16,7 @@ from quorate.control.queries.availability import MONTH_PATTERN
 from quorate.model.base import LocalValue, field
 from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.model.history.change_id import CHANGE_ID_PATTERN, change_id_time_s
-from quorate.model.problems import Refused, error, quote_name, to_capped_problems
+from quorate.model.problems import Refused, build_capped_problems, error, quote_name
 
 MAX_REASON_CHARACTERS: Final = 1000
 
@@ -103,7 +103,7 @@ def check_query(given: Mapping[str, str], known: Collection[str]) -> None:
 
     All values are checked up front, because a handler may not read all of them. A dry run ignores `wait_s`.
     """
-    problems = to_capped_problems(
+    problems = build_capped_problems(
         [name for name in given if name not in known], lambda name: unknown_value_error("parameter", name, known, name)
     )
     for name in (name for name in given if name in known):

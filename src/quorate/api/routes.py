@@ -10,10 +10,10 @@ from quorate.api.call import (
     PAGINATION_PARAMETERS,
     WRITE_QUERY_PARAMETERS,
     NoInput,
-    changed_node_number,
     command_handler,
     paged_handler,
     query_handler,
+    target_node_number,
     threaded_handler,
 )
 from quorate.api.handlers import (
@@ -258,7 +258,7 @@ _SINGLE_ROUTES: Final = (
         "PATCH",
         "/v1/nodes/{name}",
         command_handler(
-            node_properties.change_node, lambda view, done: wait.until_vote_removed(changed_node_number(view, done))
+            node_properties.change_node, lambda view, done: wait.until_vote_removed(target_node_number(view, done))
         ),
     ),
     _operator_route("/v1/nodes/{name}/pause", command_handler(nodes.pause_node)),
@@ -266,7 +266,7 @@ _SINGLE_ROUTES: Final = (
     _operator_route("/v1/nodes/{name}/maintenance", command_handler(maintenance.set_node_maintenance)),
     _operator_route(
         "/v1/nodes/{name}/drain",
-        command_handler(nodes.drain_node, lambda view, done: wait.until_node_drained(changed_node_number(view, done))),
+        command_handler(nodes.drain_node, lambda view, done: wait.until_node_drained(target_node_number(view, done))),
     ),
     _operator_route("/v1/nodes/{name}/stop", node_handlers.stop_node, runs_on_named_node=True),
     _operator_route(
@@ -276,7 +276,7 @@ _SINGLE_ROUTES: Final = (
         "/v1/nodes/{name}/upgrade",
         command_handler(
             upgrade_node.upgrade_node,
-            lambda view, done: upgrade_node.until_node_upgraded(changed_node_number(view, done)),
+            lambda view, done: upgrade_node.until_node_upgraded(target_node_number(view, done)),
         ),
     ),
     _operator_route("/v1/nodes/{name}/clear-quarantine", command_handler(clear_quarantine)),
@@ -288,7 +288,7 @@ _SINGLE_ROUTES: Final = (
         "/v1/nodes/{name}/rebuild-member",
         command_handler(
             rebuild_member.rebuild_etcd_member,
-            lambda view, done: rebuild_member.until_member_rebuilt(changed_node_number(view, done)),
+            lambda view, done: rebuild_member.until_member_rebuilt(target_node_number(view, done)),
         ),
     ),
     _administrator_route("POST", "/v1/nodes/{name}/evict", node_handlers.evict_node),
@@ -501,7 +501,7 @@ ROUTES: Final = (
 SIGN_IN_PATH: Final = "/v1/sign-in"
 """Only the node's console may use this path."""
 EVENTS_PATH: Final = "/v1/events"
-EVENT_PARAMETERS: Final = ("kinds", "after", "idle_s", "changes")
+EVENT_QUERY_PARAMETERS: Final = ("kinds", "after", "idle_s", "changes")
 OPENAPI_PATH: Final = "/v1/openapi.json"
 METRICS_PATH: Final = "/metrics"
 """The default scrape path of Prometheus."""

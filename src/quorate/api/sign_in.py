@@ -33,7 +33,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.schema.users import SignInRequest, SignInResponse
-from quorate.wire.console_connection import bind_session_to_address
+from quorate.wire.console_connection import make_session_key
 
 BEARER_PREFIX: Final = "Bearer "
 TOKEN_BYTES: Final = 32
@@ -45,7 +45,7 @@ MAX_CONCURRENT_PASSWORD_CHECKS: Final = 2
 ATTEMPTS_BEFORE_BACKOFF: Final = 3
 MAX_SIGN_IN_BACKOFF_S: Final = 60
 FAILED_ATTEMPT_TTL_S: Final = 3600.0
-MAX_BACKOFF_CLIENT_IPS: Final = 1000
+MAX_TRACKED_CLIENT_IPS: Final = 1000
 
 
 class SessionManager:
@@ -86,7 +86,7 @@ class SessionManager:
 
     async def sign_in(self, request: SignInRequest) -> SignInResponse:
         """Start a session for a user with a valid password or link. May raise Refused."""
-        session = bind_session_to_address(secrets.token_urlsafe(TOKEN_BYTES), request.source)
+        session = make_session_key(secrets.token_urlsafe(TOKEN_BYTES), request.source)
         own = sessions.token_hash(session)
         if request.code:
             code = sessions.token_hash(request.code)
@@ -210,7 +210,7 @@ class SignInBackoff:
             by_name.clear()
         by_name[name] += 1
         self._by_source[source] = by_name, now_s
-        if len(self._by_source) > MAX_BACKOFF_CLIENT_IPS:
+        if len(self._by_source) > MAX_TRACKED_CLIENT_IPS:
             del self._by_source[next(iter(self._by_source))]
 
     def reset(self, source: str, name: str) -> None:

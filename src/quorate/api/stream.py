@@ -23,7 +23,7 @@ def format_event(event: Event) -> bytes:
     return b"id: %s\nevent: %s\ndata: %s\n\n" % (event.id.encode(), event.kind.encode(), encode_all_fields(event))
 
 
-async def change_stream(bus: EventBus) -> AsyncIterator[bytes]:
+async def stream_changes(bus: EventBus) -> AsyncIterator[bytes]:
     """After each change in the cluster database, yield a server-sent event that names the affected groups.
 
     The web console uses these events to reload its pages. Simultaneous changes are coalesced into one event.
@@ -42,7 +42,7 @@ async def change_stream(bus: EventBus) -> AsyncIterator[bytes]:
             yield b": still here\n\n"
 
 
-async def event_stream(
+async def stream_events(
     bus: EventBus, after: str | None, kinds: frozenset[str], idle_s: float | None
 ) -> AsyncIterator[bytes]:
     """Yield every event after the event ID `after`, until the client disconnects or the daemon stops.

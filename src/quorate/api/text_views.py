@@ -13,7 +13,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.problems import Refused, error, quote_name
 
-MAX_TEXT_LIST_OBJECTS: Final = 500
+MAX_TEXT_RESPONSE_ITEMS: Final = 500
 MAX_TEXT_RESPONSE_CHARS: Final = 64 << 10
 MAX_TERMINAL_WIDTH: Final = 1000
 
@@ -44,7 +44,7 @@ def check_text_list_size(path: str, view: ClusterView, limit: int | None) -> Non
         "/v1/groups": len(view.stored_groups),
         "/v1/resources": len(view.stored_resources),
     }
-    if min(objects.get(path, 0), limit or MAX_PAGE_SIZE) > MAX_TEXT_LIST_OBJECTS:
+    if min(objects.get(path, 0), limit or MAX_PAGE_SIZE) > MAX_TEXT_RESPONSE_ITEMS:
         raise _too_long()
 
 

@@ -58,14 +58,16 @@ async def _handle(context: Context, request: RawRequest) -> Value:
     try:
         return await call.run_idempotently(route.handler)
     except DryRunFinished as seen:
-        return preview_response(context, request.route, seen.result, seen.changed_view, has_changes=seen.has_changes)
+        return build_dry_run_response(
+            context, request.route, seen.result, seen.changed_view, has_changes=seen.has_changes
+        )
 
 
 async def _query_unsupported(node: NodeSpec, path: str, body: bytes, /, timeout_s: float = 0.0) -> bytes | None:
     raise NotImplementedError
 
 
-def preview_response(
+def build_dry_run_response(
     context: ReadContext, route_index: int, done: Value, changed_view: ClusterView, *, has_changes: bool
 ) -> ChangeResponse:
     """Return the response to a dry run. `changed_view` is the cluster state as it would be after the change."""

@@ -16,9 +16,9 @@ from quorate.model.problems import Problem, error
 from quorate.runtime.child_programs import ProgramResult
 from quorate.schema.objects import ClusterStatus
 
-READY_TIMEOUT_S: Final = 120.0
+NODE_READY_TIMEOUT_S: Final = 120.0
 """Timeout for a node to start and become a voter."""
-POLL_INTERVAL_S: Final = 0.5
+NODE_READY_POLL_INTERVAL_S: Final = 0.5
 START_NODE_COMMAND: Final = ("systemctl", "enable", "--now", "quorate")
 
 
@@ -41,7 +41,7 @@ class ClusterSetup(LocalValue):
     """Options that every node gets, such as its ports."""
     run: Callable[[str, Sequence[str], bytes], ProgramResult]
     say: Callable[[str], None]
-    timeout_s: float = READY_TIMEOUT_S
+    timeout_s: float = NODE_READY_TIMEOUT_S
 
     def execute(self) -> ClusterStatus:
         """Create the cluster, join and start all nodes, and return the status. May raise SetupStepFailed."""
@@ -96,7 +96,7 @@ class ClusterSetup(LocalValue):
                 why = _error_text(ended)
             if time.monotonic() >= end_s:
                 raise self._failure(machine, words, f"waited {self.timeout_s:.0f} s for {what}. {why}".strip())
-            time.sleep(POLL_INTERVAL_S)
+            time.sleep(NODE_READY_POLL_INTERVAL_S)
 
     def _failure(self, machine: str, words: Sequence[str], why: str) -> SetupStepFailed:
         command = " ".join(words[:3])

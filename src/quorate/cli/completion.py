@@ -13,7 +13,7 @@ from quorate.model.problems import Refused
 from quorate.runtime.overriding import override
 from quorate.schema.names import NameList
 
-LIST_PATHS_BY_METAVAR: Final = {
+API_ROUTES_BY_METAVAR: Final = {
     "NODE": "nodes",
     "GROUP": "groups",
     "RESOURCE": "resources",
@@ -39,7 +39,7 @@ class ObjectNameType(click.types.StringParamType):
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
         """Return the names that start with `incomplete`, or nothing if no node responds."""
         del param
-        path = self._path or LIST_PATHS_BY_METAVAR.get(str(ctx.params.get("kind")).upper())
+        path = self._path or API_ROUTES_BY_METAVAR.get(str(ctx.params.get("kind")).upper())
         if not path:
             return []
         session = Session(as_json=False, endpoint=ctx.params.get("endpoint") or "")
@@ -55,7 +55,7 @@ class ObjectNameType(click.types.StringParamType):
 def enable_name_completion(command: click.Command) -> None:
     """Enable shell completion for a command's parameters that name an existing object, such as NODE or GROUP."""
     for parameter in command.params:
-        path = LIST_PATHS_BY_METAVAR.get((parameter.metavar or "").strip("[]."))
+        path = API_ROUTES_BY_METAVAR.get((parameter.metavar or "").strip("[]."))
         is_new = command.name in {"create", "add"} and isinstance(parameter, click.Argument)
         if path and parameter.type is click.STRING and not is_new:
             parameter.type = ObjectNameType(path)

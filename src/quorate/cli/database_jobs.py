@@ -22,9 +22,7 @@ from quorate.schema.history import PastChanges
 from quorate.schema.objects import GroupView
 
 MAX_POLL_INTERVAL_S: Final = 2.0
-DATA_SWITCH_PENDING_MESSAGE: Final = (
-    "the data are not adopted yet, and the node keeps trying; `quorate status` says why"
-)
+DATA_NOT_REPLACED_MESSAGE: Final = "the data are not adopted yet, and the node keeps trying; `quorate status` says why"
 
 
 def fetch_group_owner(session: Session, group: str) -> str:
@@ -67,7 +65,7 @@ def confirm_data_replacement(group: str, node: str, directory: str) -> None:
         raise Refused([error("adoption_not_confirmed", group=group)])
 
 
-def require_startable_from_node(session: Session, group: str, node: str) -> None:
+def require_node_can_be_primary(session: Session, group: str, node: str) -> None:
     """Raise Refused if a dry run shows that the database group could not restart with `node` as primary."""
     lasting = list[Problem]()
     for verb, body in (("adopt", AdoptionRequest(node=node)), ("start", None)):
@@ -94,7 +92,7 @@ def restart_with_restored_data(session: Session, group: str, node: str, director
 
     If interrupted, print the commands that remain to be run.
     """
-    require_startable_from_node(session, group, node)  # the restore can have taken hours
+    require_node_can_be_primary(session, group, node)  # the restore can have taken hours
     job = DatabaseJobRequest(
         group=group, id=secrets.token_hex(4), action="inspect", directory=directory, will_adopt=True
     )
@@ -104,7 +102,7 @@ def restart_with_restored_data(session: Session, group: str, node: str, director
         session.change("POST", "groups", group, "stop")  # the adoption is refused if the stop has failed
         changed = session.change("POST", "groups", group, "adopt", body=body)
         if changed.outcome == "failed":
-            session.finish(changed, "", failed=DATA_SWITCH_PENDING_MESSAGE)
+            session.finish(changed, "", failed=DATA_NOT_REPLACED_MESSAGE)
         changed = session.change("POST", "groups", group, "start")  # the start waits for an adoption in progress
     except BaseException:
         is_adopted = False

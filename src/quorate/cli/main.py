@@ -15,7 +15,7 @@ from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.failures import classify_exception
 from quorate.cli.loading import load_command, prepare_command
 from quorate.cli.session import Session, print_problem
-from quorate.cli.terminal import echo, replace_unprintable_characters
+from quorate.cli.terminal import echo, replace_unencodable_characters
 from quorate.model.old_names import COMMANDS, OPTIONS
 from quorate.model.problems import Refused, error, warning
 from quorate.runtime.overriding import override
@@ -74,7 +74,7 @@ class LazyRootGroup(click.Group):
         """
         words = list(sys.argv[1:] if args is None else args)
         own = words[: words.index("--")] if "--" in words else words
-        replace_unprintable_characters()
+        replace_unencodable_characters()
         try:
             _reject_undecodable_arguments(own)
             words, replaced = replace_deprecated_names(self, words)

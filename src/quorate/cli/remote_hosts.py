@@ -70,14 +70,14 @@ def echo_progress_line(text: str) -> None:
     echo(text, err=True)
 
 
-def storage_options(storage: tuple[str, ...]) -> tuple[str, ...]:
+def build_storage_args(storage: tuple[str, ...]) -> tuple[str, ...]:
     """Build the arguments `--storage PATH` of `quorate validate`, once for each path in `storage`."""
     return tuple(word for path in storage for word in ("--storage", path))
 
 
 def validation_responder_args(storage: tuple[str, ...]) -> tuple[str, ...]:
     """Return the `quorate` arguments that make a machine serve validation requests on stdin and stdout."""
-    return ("validate", "--answer", *storage_options(storage))
+    return ("validate", "--answer", *build_storage_args(storage))
 
 
 async def collect_validation_data(

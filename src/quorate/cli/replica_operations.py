@@ -22,7 +22,7 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MoveRequest, ReplicaActionRequest
 from quorate.schema.objects import GroupView, ReplicationView
 
-PROGRESS_INTERVAL_S: Final = 3.0
+PROGRESS_PRINT_INTERVAL_S: Final = 3.0
 POLL_INTERVAL_S: Final = 0.25
 _TRANSITIONAL_ROLES: Final = ("answered", "silent", "catching_up")
 _SWITCHOVER: Final = ""
@@ -138,7 +138,7 @@ async def _with_progress(request: Callable[[], ChangeResponse], own: Session, gr
     """Run the blocking `request` in a thread, and print the replica's progress. `own` is used for polling."""
     waiting, said = start_thread(request, daemon=True), "in sync"  # Ctrl-C must not wait for this thread
     with contextlib.closing(own):
-        while not (await asyncio.wait({waiting}, timeout=PROGRESS_INTERVAL_S))[0]:
+        while not (await asyncio.wait({waiting}, timeout=PROGRESS_PRINT_INTERVAL_S))[0]:
             with contextlib.suppress(CallFailed, Refused):
                 if (state := _state(await in_thread(fetch_replicas, own, group), node)) != said:
                     echo_progress_line(f"  {node}: {(said := state)}")

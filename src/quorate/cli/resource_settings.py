@@ -35,7 +35,7 @@ def common_property_options(function: Callable[..., None]) -> Callable[..., None
     return function
 
 
-def property_lookup_for_type(session: Session, type_name: str) -> Callable[[str], PropertyDefinition | None]:
+def make_type_property_lookup(session: Session, type_name: str) -> Callable[[str], PropertyDefinition | None]:
     """Return a function that looks up a resource type's property definitions by name.
 
     Ask the cluster for the definitions first, because importing the type locally is slow. If the type is unknown, the
@@ -57,7 +57,7 @@ def property_lookup_for_type(session: Session, type_name: str) -> Callable[[str]
     return lambda name: known.get(name.casefold()) or known.get(current_property_name(f"type {shown.name}", name))
 
 
-def property_lookup_for_resource(session: Session, name: str) -> Callable[[str], PropertyDefinition | None]:
+def make_resource_property_lookup(session: Session, name: str) -> Callable[[str], PropertyDefinition | None]:
     """Return a function that looks up a property definition by name, for the type of the resource `name`.
 
     If the resource does not exist, the returned function always returns None.
@@ -66,7 +66,7 @@ def property_lookup_for_resource(session: Session, name: str) -> Callable[[str],
         current = session.fetch(ResourceView, "resources", name)
     except Refused:
         return lambda _: None  # the request that sets the properties reports this error together with all other errors
-    return property_lookup_for_type(session, current.type)
+    return make_type_property_lookup(session, current.type)
 
 
 def parse_resource_properties(

@@ -22,7 +22,7 @@ from quorate.cli.wait_for_daemon import wait_for_daemon
 from quorate.client import Cluster
 from quorate.client.endpoints import find_endpoints, local_socket
 from quorate.model.base import Value, replace, to_builtins_with_defaults
-from quorate.model.problems import Problem, Refused, Severity, error, quote_name, to_capped_problems
+from quorate.model.problems import Problem, Refused, Severity, build_capped_problems, error, quote_name
 from quorate.node.config.paths import FilePaths
 from quorate.output.page import Page
 from quorate.output.views import to_page
@@ -281,7 +281,7 @@ def refuse_options(condition: str, *names: str) -> None:
         raise Refused([error("option_without_effect", option=option, condition=condition) for option in given])
 
 
-def selected_exclusive_flag(**flags: bool) -> str:
+def get_selected_flag(**flags: bool) -> str:
     """Return the name of the one flag that is set, or "" if none is. Raise Refused if several are set."""
     first, *others = [name for name, is_set in flags.items() if is_set] or [""]
     for option in click.get_current_context().command.params:
@@ -320,10 +320,10 @@ def parse_pairs(option: str, given: Iterable[str], form: str = "NAME=VALUE") -> 
         elif name in found and name not in repeated:
             repeated.append(name)
         found[name] = value
-    problems = to_capped_problems(
+    problems = build_capped_problems(
         wrong, lambda entry: error("pair_form", option=option, given=quote_name(entry), form=form)
     )
-    problems += to_capped_problems(repeated, lambda name: error("name_given_twice", option=option, name=name))
+    problems += build_capped_problems(repeated, lambda name: error("name_given_twice", option=option, name=name))
     if problems:
         raise Refused(problems)
     return found

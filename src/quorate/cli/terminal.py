@@ -63,7 +63,7 @@ def echo_progress(text: str) -> None:
         click.echo(f"\r{printable_text(text)}", nl=False, err=True)
 
 
-def replace_unprintable_characters() -> None:
+def replace_unencodable_characters() -> None:
     """Make stdout and stderr replace characters that their encoding lacks, instead of raising an error."""
     codecs.register_error(_ERRORS, _replaced)
     codecs.register(_ascii)

@@ -21,7 +21,7 @@ from quorate.schema.objects import NodeView, WhoAmI
 POLL_INTERVAL_S: Final = 0.2
 
 
-def wait_and_finish(session: Session, changed: ChangeResponse, done: str, has_ended: Callable[[], bool]) -> NoReturn:
+def poll_then_exit(session: Session, changed: ChangeResponse, done: str, has_ended: Callable[[], bool]) -> NoReturn:
     """Poll until `has_ended` returns True or the timeout expires. Then print the result and exit."""
     end = time.monotonic() + (session.wait_s or 0.0)
     while time.monotonic() < end:

@@ -20,7 +20,7 @@ from quorate.client.bootstrap_request import NODE_TLS_SERVER_NAME, post_without_
 from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.transports import CONNECT_TIMEOUT_S
 from quorate.model.base import Value
-from quorate.model.cluster.enrolment import JOIN_AFTER_EVICTION_CODE, EnrolmentRequest, EnrolmentResponse
+from quorate.model.cluster.enrolment import JOIN_TOO_SOON_ERROR_CODE, EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessJoinRequest, WitnessJoinResponse
 from quorate.runtime.tls_socket import TlsSocket
@@ -144,7 +144,7 @@ def enroll_with_retry(
         try:
             return enroll(token, request)
         except Refused as refused:
-            if {problem.code for problem in refused.problems} != {JOIN_AFTER_EVICTION_CODE}:
+            if {problem.code for problem in refused.problems} != {JOIN_TOO_SOON_ERROR_CODE}:
                 raise
             if not reported:
                 say(f"waiting: {refused.problems[0].what}")

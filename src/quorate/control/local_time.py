@@ -37,11 +37,11 @@ def decision_time_at(
     zone = load_time_zone(view.cluster_spec.time_zone)
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     left = timedelta(hours=1) - timedelta(minutes=local.minute, seconds=local.second, microseconds=local.microsecond)
-    when = partial(format_at_time, view, wall_s)
+    when = partial(format_time_suffix, view, wall_s)
     return DecisionTime(wall_s, local.hour, wall_s + left.total_seconds(), up_since_s, joining_since_s, when=when)
 
 
-def format_at_time(view: ClusterView, wall_s: float, at_s: float) -> str:
+def format_time_suffix(view: ClusterView, wall_s: float, at_s: float) -> str:
     """Format `at_s` in the cluster's time zone as a sentence suffix: " at 22:07" or " on 3 May at 22:07".
 
     `wall_s` is the current time. Future times include seconds. Return "" if `at_s` is 0, which means unknown.
@@ -57,7 +57,7 @@ def format_at_time(view: ClusterView, wall_s: float, at_s: float) -> str:
 
 def format_local_time(view: ClusterView, wall_s: float, at_s: float) -> str:
     """Format `at_s` in the cluster's time zone as "22:07" or "3 May at 22:07". `wall_s` is the current time."""
-    return format_at_time(view, wall_s, at_s)[len(" at ") :]
+    return format_time_suffix(view, wall_s, at_s)[len(" at ") :]
 
 
 def month_and_end_time(zone: tzinfo | None, wall_s: float) -> tuple[str, float]:

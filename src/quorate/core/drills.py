@@ -14,9 +14,9 @@ from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.simulate import predict
 from quorate.core.incidents.interruptions import EndedInterruption, interruption_cause
 from quorate.core.membership.quarantine import is_near_quarantine
-from quorate.core.membership.versions import software_of
+from quorate.core.membership.versions import reported_software
 from quorate.core.placement.state import node_obstacle
-from quorate.core.quorum.votes import majority_of
+from quorate.core.quorum.votes import majority_size
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S, DecisionTime
 from quorate.core.view.reasons import format_reason, node_name
@@ -107,14 +107,14 @@ def _node_failure_violations(view: ClusterView, drill: Drill, name: str, wall_s:
         found.append(error("drill_after_failures", where="drill", node=name))
     if fence_levels(view, drill.node):  # the others would suspect the node, and fence it immediately
         found.append(error("drill_fences_node", where="drill", node=name))
-    if drill.kind == "kill" and not software_of(view, drill.node).can_restart:
+    if drill.kind == "kill" and not reported_software(view, drill.node).can_restart:
         found.append(error("node_cannot_restart", where="drill", node=name))
     watchdog = view.watchdogs.get(drill.node)
     if drill.kind == "kill" and watchdog is not None and watchdog.record.timeout_s:
         found.append(error("drill_watchdog", where="drill", node=name))
     voters = view.authority.voters | view.authority.pending_voters
     others = voters - {drill.node, QUORUM_RESOURCE_VOTER_ID}
-    if drill.kind == "isolate" and len(others) < majority_of(len(voters)):
+    if drill.kind == "isolate" and len(others) < majority_size(len(voters)):
         found.append(error("drill_needs_majority", where="drill", node=name))
     return found
 

@@ -17,7 +17,7 @@ from typing import NoReturn
 
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.session import print_problem
-from quorate.cli.terminal import echo, replace_unprintable_characters
+from quorate.cli.terminal import echo, replace_unencodable_characters
 from quorate.demo.run import LAB_NAME, OUTAGE_TOLERANCE_MS, Demo, WebServerDemo
 from quorate.demo.services import ServicesDemo
 from quorate.demo.two_nodes import TwoNodeDemo
@@ -120,7 +120,7 @@ def main() -> int:
         "--profile", choices=("fast", "default"), default="default", help="timings of heartbeats and leases"
     )
     options = parser.parse_args()
-    replace_unprintable_characters()
+    replace_unencodable_characters()
     prepend_venv_to_path()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, _interrupted)

@@ -38,8 +38,8 @@ from quorate.runtime.shell_scripts import read_script
 REPOSITORY_ROOT: Final = Path(__file__).resolve().parents[3]
 TUTORIAL_PATH: Final = "docs/howto/write-a-resource-type.md"
 POSTGRESQL_DATA_DIRECTORY: Final = f"{SHARED_MOUNT_POINT}/database"
-COMMAND_TIMEOUT_S: Final = 120.0
-RECOVERY_TIMEOUT_S: Final = 60.0
+MACHINE_OPERATION_TIMEOUT_S: Final = 120.0
+SERVICE_RECOVERY_TIMEOUT_S: Final = 60.0
 
 PREPARE_MACHINE_SCRIPT: Final = read_script(
     __file__, "prepare-machine", SHARED_POINT=SHARED_MOUNT_POINT, AGENT=FENCE_AGENT_NAME
@@ -240,7 +240,7 @@ class ServicesDemo(Demo):
         self.scenario.wait_until(
             "all services respond again",
             lambda: all(self._has_recovered(service, began_s) for service in services),
-            RECOVERY_TIMEOUT_S,
+            SERVICE_RECOVERY_TIMEOUT_S,
         )
         after = self._owners()
         for service in services:
@@ -261,7 +261,7 @@ class ServicesDemo(Demo):
         began_s = boot_time_s()
         self._shell(machine, "systemctl poweroff")
         self.scenario.wait_until(
-            "the machine is off", lambda: not lab.backend.is_on(lab.machine(machine)), COMMAND_TIMEOUT_S
+            "the machine is off", lambda: not lab.backend.is_on(lab.machine(machine)), MACHINE_OPERATION_TIMEOUT_S
         )
         self.disks.detach(machine)
         return began_s
@@ -269,7 +269,9 @@ class ServicesDemo(Demo):
     def _power_on(self, machine: str) -> None:
         self.scenario.lab.power_on(machine)
         self.disks.attach(machine)
-        self.scenario.wait_until("all nodes vote", lambda: self.scenario.has_voters_up(self.nodes), COMMAND_TIMEOUT_S)
+        self.scenario.wait_until(
+            "all nodes vote", lambda: self.scenario.has_voters_up(self.nodes), MACHINE_OPERATION_TIMEOUT_S
+        )
         self.say("all nodes are up again")
 
     def _check_at_the_end(self) -> None:
@@ -318,7 +320,9 @@ class ServicesDemo(Demo):
     def _shell(self, machine: str, command: str) -> str:
         lab = self.scenario.lab
         argv = ("bash", "-ec", command)
-        done = backends.run(lab.backend, lab.machine(machine), argv, timeout_s=COMMAND_TIMEOUT_S, capture=True)
+        done = backends.run(
+            lab.backend, lab.machine(machine), argv, timeout_s=MACHINE_OPERATION_TIMEOUT_S, capture=True
+        )
         if done.returncode:
             first = command.strip().splitlines()[0]
             raise LabError("lab_program_failed", command=f"{first} on {machine}", problem=backends.error_text(done))

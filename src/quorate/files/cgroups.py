@@ -19,7 +19,7 @@ _REMOVED: Final = frozenset({errno.ENOENT, errno.ENODEV})
 
 
 @functools.cache
-def unified_root() -> Path:
+def cgroup2_mount_point() -> Path:
     """Return the cgroup v2 mount point: /sys/fs/cgroup, or /sys/fs/cgroup/unified on hybrid v1/v2 systems."""
     beside = CGROUP_ROOT / "unified"
     return beside if (beside / "cgroup.procs").exists() else CGROUP_ROOT
@@ -27,7 +27,7 @@ def unified_root() -> Path:
 
 def cgroup_directory(cgroup: str) -> Path:
     """Return the directory of a cgroup, given its path relative to the cgroup root."""
-    return unified_root() / cgroup.lstrip("/")
+    return cgroup2_mount_point() / cgroup.lstrip("/")
 
 
 def cgroup_of(pid: int | str = "self") -> str:
@@ -44,7 +44,7 @@ def cgroup_directory_of(pid: int) -> Path | None:
         return None
 
 
-def processes_in(directory: Path) -> list[int]:
+def cgroup_pids(directory: Path) -> list[int]:
     """Return the PIDs in a cgroup and its descendants, or [] if it does not exist."""
     found: list[int] = []
     for below, _, _ in os.walk(directory):
@@ -87,7 +87,7 @@ def _write(path: Path, text: str) -> bool:
     return True
 
 
-def kill_processes_in(directory: Path) -> bool:
+def kill_cgroup_processes(directory: Path) -> bool:
     """Send SIGKILL to a cgroup and its descendants. Return False if it does not exist. May raise OSError."""
     return _write(directory / "cgroup.kill", "1")
 
@@ -97,7 +97,7 @@ def destroy_cgroup(directory: Path) -> bool:
 
     Call this repeatedly until it returns True, which proves that all processes have exited. May raise OSError.
     """
-    if not kill_processes_in(directory):
+    if not kill_cgroup_processes(directory):
         return True
     with contextlib.suppress(OSError):  # processes are still exiting
         for procs in sorted(directory.rglob("cgroup.procs"), key=lambda path: len(path.parts), reverse=True):

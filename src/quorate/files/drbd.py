@@ -14,13 +14,13 @@ from typing import Final
 DRBD_MAJOR: Final = 147
 DRBDSETUP: Final = "/sbin/drbdsetup"
 PROC_DRBD: Final = Path("/proc/drbd")
-MARKER_ROOT: Final = Path("/run/quorate/drbd")
+DRBD_MARKER_DIRECTORY: Final = Path("/run/quorate/drbd")
 """Directory with a subdirectory of marker files per device. `resources/replicated_disk/handler` reads them."""
 STANDALONE_ALLOWED_MARKER: Final = "alone"
 """Marker that lets the primary continue if it loses its peer. Without it, writes are suspended."""
 DETACHED_MARKER: Final = "ended"
 """Marker that Quorate itself detached the disk, which therefore has not failed."""
-ADDRESSES_FILE: Final = "addresses"
+CONNECTION_ADDRESSES_FILE: Final = "addresses"
 """File with the two addresses that identify the last connection to drbdsetup."""
 
 _WITHOUT_PEER: Final = frozenset(
@@ -123,7 +123,7 @@ def is_stopped_device(number: int) -> bool:
 
 def marker_directory(minor: int) -> Path:
     """Return the directory with a DRBD device's marker files, which Quorate's DRBD handler script reads."""
-    return MARKER_ROOT / f"minor-{minor}"
+    return DRBD_MARKER_DIRECTORY / f"minor-{minor}"
 
 
 def resource_name(minor: int) -> str:
@@ -136,4 +136,4 @@ def disconnect_arguments(minor: int) -> tuple[str, ...]:
 
     A graceful disconnect would mark the standby as outdated, and let the primary continue writing alone.
     """
-    return ("disconnect", *(marker_directory(minor) / ADDRESSES_FILE).read_text().split(), "--force")
+    return ("disconnect", *(marker_directory(minor) / CONNECTION_ADDRESSES_FILE).read_text().split(), "--force")

@@ -38,7 +38,7 @@ class Mount:
     """The mount's propagation peer group. Empty if it is not `shared`."""
 
 
-def mount_of(path: Path, mountinfo: Path = MOUNTINFO_PATH) -> Mount:
+def find_containing_mount(path: Path, mountinfo: Path = MOUNTINFO_PATH) -> Mount:
     """Return the mount that contains `path`, the topmost one if mounts are stacked. May raise OSError."""
     wanted = path.resolve()
     found: Mount | None = None
@@ -118,7 +118,7 @@ def _view_of(process: Path) -> tuple[int, str, str] | None:
         return None
 
 
-def mounts_are_shared(mountinfo: Path = MOUNTINFO_PATH) -> bool:
+def is_root_mount_shared(mountinfo: Path = MOUNTINFO_PATH) -> bool:
     """Return True if the root mount has shared propagation, so that unmounts reach child mount namespaces.
 
     If False, child processes must not get their own mount namespace. Such a namespace would keep a file system mounted

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.executed_files import ExecutedFileFinder, read_shebang
-from quorate.files.paths import UnsafePath, locate_file, other_writers
+from quorate.files.paths import UnsafePath, describe_non_root_writers, locate_file
 
 UNSAFE_PROGRAM_HINT: Final = "let only root change it, or run the program as another user"
 _USUAL_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
@@ -77,7 +77,7 @@ def _problem(path: str, *, with_content: bool) -> str:
         return ""
     try:
         with locate_file(path, only_guarded=True) as location:
-            writers = other_writers(location.directory, location.name) if with_content else ""
+            writers = describe_non_root_writers(location.directory, location.name) if with_content else ""
             return writers and f"{writers} can change {location.path}"
     except UnsafePath as problem:
         return str(problem)

@@ -69,7 +69,7 @@ def locate_file(
         os.close(walk.directory)
 
 
-def open_regular(directory: int, name: str, flags: int, mode: int = 0o600) -> int:
+def open_regular_file(directory: int, name: str, flags: int, mode: int = 0o600) -> int:
     """Open a regular file in a directory, without following symlinks or blocking. May raise OSError, UnsafePath."""
     with contextlib.suppress(FileNotFoundError):  # checked before opening, because opening a device may have effects
         _require_regular(os.stat(name, dir_fd=directory, follow_symlinks=False), name)
@@ -141,7 +141,7 @@ def create_directory(path: Path, mode: int = 0o755) -> None:
 def read_head(path: str, limit_bytes: int) -> bytes:
     """Return the first `limit_bytes` of a regular file. May raise OSError, UnsafePath."""
     with locate_file(path) as location:
-        descriptor = open_regular(location.directory, location.name, os.O_RDONLY)
+        descriptor = open_regular_file(location.directory, location.name, os.O_RDONLY)
     with os.fdopen(descriptor, "rb") as file:
         return file.read(limit_bytes)
 
@@ -149,13 +149,13 @@ def read_head(path: str, limit_bytes: int) -> bytes:
 def read_tail(path: str, limit_bytes: int) -> bytes:
     """Return the last `limit_bytes` of a regular file. May raise OSError, UnsafePath."""
     with locate_file(path) as location:
-        descriptor = open_regular(location.directory, location.name, os.O_RDONLY)
+        descriptor = open_regular_file(location.directory, location.name, os.O_RDONLY)
     with os.fdopen(descriptor, "rb") as file:
         file.seek(max(0, os.fstat(descriptor).st_size - limit_bytes))
         return file.read(limit_bytes)
 
 
-def other_writers(directory: int, name: str = ".") -> str:
+def describe_non_root_writers(directory: int, name: str = ".") -> str:
     """Describe who besides root can write to `name` in `directory`, or return "". May raise OSError."""
     status = os.stat(name, dir_fd=directory, follow_symlinks=False)
     if not _is_trusted(status.st_uid):
@@ -200,7 +200,7 @@ class _Walk:
             if self._only_guarded and not guarded:
                 directory = os.readlink(f"/proc/self/fd/{self.directory}")  # noqa: PTH115 - see above
                 raise UnsafePath(
-                    f"{other_writers(self.directory) or 'another user'} can change the directory {directory}"
+                    f"{describe_non_root_writers(self.directory) or 'another user'} can change the directory {directory}"
                 )
             if status is not None and stat.S_ISLNK(status.st_mode) and (self._remaining or follow):
                 self._follow_link(name, status, guarded=guarded)
@@ -245,7 +245,7 @@ class _Walk:
         directory = os.fstat(self.directory)
         if not _is_trusted(directory.st_uid):
             return False
-        if not other_writers(self.directory):
+        if not describe_non_root_writers(self.directory):
             return True
         # In a sticky directory like /tmp, anybody can create files, but only a file's owner can replace it.
         return bool(directory.st_mode & stat.S_ISVTX) and entry is not None and _is_trusted(entry.st_uid)

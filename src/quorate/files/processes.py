@@ -69,7 +69,7 @@ def read_process(pid: int) -> Process | None:
     )
 
 
-def processes_of(users: Collection[int]) -> Iterator[tuple[int, int, int]]:
+def processes_of_users(users: Collection[int]) -> Iterator[tuple[int, int, int]]:
     """Yield (PID, UID, /proc inode) for each process whose effective UID is in `users`.
 
     The inode lets the caller detect PID reuse.

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.files.cgroups import cgroup_directory, kill_processes_in
+from quorate.files.cgroups import cgroup_directory, kill_cgroup_processes
 from quorate.files.paths import create_directory, locate_file, write_file
 from quorate.runtime.process_setup import tool_environment
 from quorate.runtime.shell_scripts import read_script, shell_command
@@ -58,7 +58,7 @@ def install_drop_ins(members: Mapping[str, Iterable[str]]) -> bool:
     """
     wanted: dict[Path, str] = {}
     for unit, names in members.items():
-        text = _CONDITION_TEXT.format(unit=unit, permission=permission_path(unit))
+        text = _CONDITION_TEXT.format(unit=unit, permission=start_permission_path(unit))
         wanted |= {UNIT_DIRECTORY / f"{name}.d" / f"~quorate.{unit}.conf": text for name in names if name != unit}
         wanted[UNIT_DIRECTORY / f"{unit}.d" / "~quorate.conf"] = text + _UNIT_TEXT
     written = [path for path, text in wanted.items() if _write(path, text)]
@@ -132,7 +132,7 @@ def write_stop_list(unit: str, members: Iterable[str]) -> None:
         write_file(location.directory, location.name, " ".join(members).encode(), 0o600, durable=False)
 
 
-def permission_path(unit: str) -> Path:
+def start_permission_path(unit: str) -> Path:
     """Return the path of the file without which systemd refuses to start the unit (ConditionPathExists)."""
     return START_PERMISSION_DIRECTORY / unit
 
@@ -140,12 +140,12 @@ def permission_path(unit: str) -> Path:
 def allow_start(unit: str, cgroup: str) -> None:
     """Allow systemd to start the unit. May raise OSError."""
     START_PERMISSION_DIRECTORY.mkdir(mode=0o755, parents=True, exist_ok=True)
-    permission_path(unit).write_text(cgroup)
+    start_permission_path(unit).write_text(cgroup)
 
 
 def forbid_start(unit: str) -> None:
     """Forbid the next start of the unit. A running unit keeps running."""
-    permission_path(unit).unlink(missing_ok=True)
+    start_permission_path(unit).unlink(missing_ok=True)
 
 
 def kill_unit_and_forbid_start(unit: str, cgroup: str) -> int:
@@ -156,7 +156,7 @@ def kill_unit_and_forbid_start(unit: str, cgroup: str) -> int:
     """
     forbid_start(unit)
     directory = cgroup_directory(cgroup)
-    if not kill_processes_in(directory):
+    if not kill_cgroup_processes(directory):
         return -1
     arguments = shell_command(_KILL_UNTIL_REMOVED, str(directory))
     return os.pidfd_open(os.posix_spawn("/bin/sh", arguments, {"PATH": os.defpath}))  # noqa: TID251 - for the sentinel

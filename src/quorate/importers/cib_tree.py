@@ -16,7 +16,7 @@ from quorate.model.security.secret_rule import is_secret_name, secrets_in_text
 
 MAX_XML_DEPTH: Final = 40
 """Maximum nesting depth. A CIB has about 12 levels."""
-CONTAINER_TAGS: Final = frozenset(
+CIB_WRAPPER_TAGS: Final = frozenset(
     {
         *("configuration", "crm_config", "nodes", "resources", "constraints", "fencing-topology", "alerts", "acls"),
         *("tags", "rsc_defaults", "op_defaults", "operations"),
@@ -35,7 +35,7 @@ class CibElement(BaseSourceItem):
         self.tag, self.parent = tag, parent
         self.children: list[CibElement] = []
         self._attributes, self._read = attributes, set(IGNORED_ATTRIBUTES)
-        if tag in CONTAINER_TAGS:
+        if tag in CIB_WRAPPER_TAGS:
             self.accept()
 
     def take(self, name: str, default: str = "") -> str:
@@ -80,7 +80,7 @@ class CibElement(BaseSourceItem):
             return "the cluster"
         if around.tag in {"rsc_defaults", "op_defaults"}:
             return around.tag
-        return around.parent_title if around.tag in CONTAINER_TAGS else around.title
+        return around.parent_title if around.tag in CIB_WRAPPER_TAGS else around.title
 
     def parts(self) -> Sequence[CibElement]:
         """Return the child elements."""

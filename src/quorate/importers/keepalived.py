@@ -24,7 +24,7 @@ MAIL_KEYWORDS: Final = {
     "smtp_connect_timeout",
     "smtp_alert",
 }
-VRRP_VALUE_KEYWORDS: Final = {
+VRRP_KEYWORDS_WITH_VALUE: Final = {
     *("virtual_router_id", "advert_int", "version", "unicast_src_ip", "mcast_src_ip", "auth_type", "auth_pass"),
     *("garp_master_delay", "garp_master_refresh", "garp_master_repeat", "garp_master_refresh_repeat", "router_id"),
     *("vrrp_garp_interval", "vrrp_gna_interval", "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "lvs_id"),
@@ -36,7 +36,7 @@ VRRP_FLAG_KEYWORDS: Final = {
 }
 FAILBACK_SETTINGS: Final = ("auto_failback_type", "failback_stable_s")
 ROUTE_RESOURCE_TYPE: Final = "ocf:heartbeat:Route"
-ROUTE_KEYWORDS: Final = {
+ROUTE_KEYWORD_TO_PARAMETER: Final = {
     "to": "destination",
     "via": "gateway",
     "gw": "gateway",
@@ -134,7 +134,9 @@ def _route_properties(statement: Statement) -> Settings:
     while tokens:
         token = tokens.pop(0)
         name, value = (
-            (ROUTE_KEYWORDS[token], tokens.pop(0)) if token in ROUTE_KEYWORDS and tokens else ("destination", token)
+            (ROUTE_KEYWORD_TO_PARAMETER[token], tokens.pop(0))
+            if token in ROUTE_KEYWORD_TO_PARAMETER and tokens
+            else ("destination", token)
         )
         value = "0.0.0.0/0" if value == "default" else value
         if name in found or (name not in {"device", "table"} and _read_address(value) is None):
@@ -192,7 +194,7 @@ def _add_sync_group(
 
 def _report_other(report: ImportReport, statement: Statement) -> None:
     name = statement.parent_title
-    if statement.name in VRRP_VALUE_KEYWORDS:
+    if statement.name in VRRP_KEYWORDS_WITH_VALUE:
         statement.take()
         report.mark_unneeded(statement)
     elif statement.name in VRRP_FLAG_KEYWORDS:

@@ -36,7 +36,7 @@ REDUNDANT_OPTION_VALUES: Final = {
     "enable-acl": FALSE_VALUES,
     "shutdown-lock": FALSE_VALUES,
 }
-TYPES_WITHOUT_FENCING: Final = ("ip_address", "postgresql", "redis", "ocf-replicated:")
+TYPES_NOT_NEEDING_FENCING: Final = ("ip_address", "postgresql", "redis", "ocf-replicated:")
 """Prefixes of the types that need only lease expiry, not fencing, before they start elsewhere."""
 
 
@@ -91,7 +91,7 @@ def _needs_fencing(resource: DraftResource) -> bool:
     is_replicated = resource.type == REPLICATED_DISK_TYPE or is_replicated_device(
         str(resource.properties.get("device"))
     )
-    return not (is_replicated or resource.type.startswith(TYPES_WITHOUT_FENCING))
+    return not (is_replicated or resource.type.startswith(TYPES_NOT_NEEDING_FENCING))
 
 
 def import_fencing_requirement(

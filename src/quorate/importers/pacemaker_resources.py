@@ -20,7 +20,7 @@ from quorate.importers.pacemaker_types import ResourceBuilder
 from quorate.importers.report import ImportReport, SourceItem
 from quorate.model.problems import warning
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 
 REDUNDANT_META_VALUES: Final = {
     "target-role": ("started", "promoted", "master"),
@@ -46,7 +46,7 @@ IGNORED_AGENT_OPERATIONS: Final = {"meta-data", "methods", "validate-all", "relo
 """Operations whose timeouts do not matter, because Quorate never calls them on a running resource."""
 CLONE_ACTIONS: Final = {"promote", "demote", "notify"}
 MIGRATION_ACTIONS: Final = {"migrate_to", "migrate_from"}
-STOP_ON_FAIL_ACTIONS: Final = {"fence": "fence", "block": "hold"}
+STOP_FAILURE_ACTION_BY_ON_FAIL: Final = {"fence": "fence", "block": "hold"}
 PRIMARY_ROLES: Final = ("Promoted", "Master")
 
 
@@ -66,7 +66,7 @@ def import_meta_attributes(builder: ResourceBuilder, meta: NvPairs, group: Draft
             case "migration-threshold" if number is not None and number >= 0:
                 # Pacemaker moves a resource after this many failures. Earlier failures cause restarts.
                 builder.set_common(
-                    pair.part, "restart_threshold", number - 1 if 0 < number < SCORE_INFINITY else NEVER_MS
+                    pair.part, "restart_threshold", number - 1 if 0 < number < SCORE_INFINITY else UINT32_MAX
                 )
                 builder.draft.settings.setdefault("restart_period_ms", 0)  # without failure-timeout, none expires
             case "failure-timeout" if time_ms is not None:
@@ -189,8 +189,8 @@ def _add_options(builder: ResourceBuilder, operation: CibElement, action: str) -
     operation.allow("interval", "0", "0s")
     if action != "stop":
         operation.allow("on-fail", "restart")
-    elif (reaction := operation.take("on-fail")) in STOP_ON_FAIL_ACTIONS:
-        builder.set_common(operation, "stop_failure_action", STOP_ON_FAIL_ACTIONS[reaction])
+    elif (reaction := operation.take("on-fail")) in STOP_FAILURE_ACTION_BY_ON_FAIL:
+        builder.set_common(operation, "stop_failure_action", STOP_FAILURE_ACTION_BY_ON_FAIL[reaction])
     elif reaction:
         builder.report.mark_changed(
             operation, warning("import_setting", setting=f"on-fail={reaction}", name=operation.title)

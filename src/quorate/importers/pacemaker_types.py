@@ -33,14 +33,14 @@ MOUNT_DEVICE_OPTIONS: Final = {"-U": "UUID", "--uuid": "UUID", "-L": "LABEL", "-
 _CIFS_PASSWORD: Final = re.compile(r"(?:^|,)pass(?:word2?|wd)?=(?:,,|[^,])+|((?:^|,)user(?:name)?=[^,%]*)%[^,]+")
 """Matches a password in mount options. Two commas escape one. Old configurations use username=NAME%PASSWORD."""
 LIBVIRT_SYSTEM_URI: Final = "qemu:///system"
-UMBRELLA_UNITS: Final = {
+REAL_UNIT_BY_UMBRELLA_UNIT: Final = {
     "postgresql": "postgresql@15-main",
     "openvpn": "openvpn@NAME",
     "postfix": "postfix@-",
     "tor": "tor@default",
 }
 """Debian's umbrella units, which only start other units, each with the unit that runs the service."""
-PORTABLE_PACEMAKER_AGENTS: Final = {"Dummy", "Stateful"}
+SUPPORTED_PACEMAKER_AGENTS: Final = {"Dummy", "Stateful"}
 COMMON_PROPERTIES: Final = {one.name: one for one in RESOURCE_PROPERTIES}
 
 
@@ -189,7 +189,7 @@ def convert_primitive(
                 element, warning("import_refused", name=element.title, why=f"the agent {agent} {refusal}")
             )
             return None
-        case "ocf", provider if provider != "pacemaker" or agent in PORTABLE_PACEMAKER_AGENTS:
+        case "ocf", provider if provider != "pacemaker" or agent in SUPPORTED_PACEMAKER_AGENTS:
             builder = _with_agent(_new_builder(report, find, name, f"ocf:{provider}:{agent}", element), given)
             if builder.manifest is not None and (promote := builder.manifest.find("promote")) and promote.default:
                 builder.draft.properties["promote"] = False  # Pacemaker promotes only instances of a promotable clone
@@ -199,8 +199,8 @@ def convert_primitive(
                 report.mark_skipped(element, warning("import_refused", name=element.title, why=found))
                 return None
             builder = ResourceBuilder(report, name, f"systemd:{unit}", found)
-            if unit in UMBRELLA_UNITS:
-                real = UMBRELLA_UNITS[unit]
+            if unit in REAL_UNIT_BY_UMBRELLA_UNIT:
+                real = REAL_UNIT_BY_UMBRELLA_UNIT[unit]
                 report.mark_changed(element, warning("import_collective_unit", name=name, unit=unit, real=real))
             elif primitive.resource_class != "systemd":
                 report.mark_changed(element, warning("import_init_script", name=name, script=agent, unit=unit))

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-WAIT_TIMEOUT_S: Final = 10.0
+FREEZE_OR_KILL_TIMEOUT_S: Final = 10.0
 KILL_RETRY_INTERVAL_S: Final = 0.1
 
 
@@ -56,7 +56,7 @@ def kill(group: Path) -> bool:
 
     The kill is repeated, because a process that is just starting may join the cgroup after the first one.
     """
-    deadline_s = time.monotonic() + WAIT_TIMEOUT_S
+    deadline_s = time.monotonic() + FREEZE_OR_KILL_TIMEOUT_S
     while time.monotonic() < deadline_s:
         with _ignore_removed():
             (group / "cgroup.kill").write_text("1")
@@ -67,7 +67,7 @@ def kill(group: Path) -> bool:
 
 def remove(group: Path) -> bool:
     """Kill all processes in a cgroup, then remove it and its descendants. Return True if it is gone."""
-    deadline_s = time.monotonic() + WAIT_TIMEOUT_S
+    deadline_s = time.monotonic() + FREEZE_OR_KILL_TIMEOUT_S
     while group.exists() and time.monotonic() < deadline_s:
         if not kill(group):
             return False
@@ -77,7 +77,7 @@ def remove(group: Path) -> bool:
     return not group.exists()
 
 
-def _wait(group: Path, key: str, value: str, timeout_s: float = WAIT_TIMEOUT_S) -> bool:
+def _wait(group: Path, key: str, value: str, timeout_s: float = FREEZE_OR_KILL_TIMEOUT_S) -> bool:
     """Wait until `cgroup.events` reports `value` for `key`, or the cgroup is removed. Return False on timeout."""
     deadline_s = time.monotonic() + timeout_s
     with _ignore_removed(), (group / "cgroup.events").open("rb", buffering=0) as events:

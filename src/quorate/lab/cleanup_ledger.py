@@ -19,7 +19,7 @@ from typing import Final
 from quorate.adapters.process.proc import stat_fields
 from quorate.lab import cgroup
 
-EXIT_TIMEOUT_S: Final = 10.0
+KILL_WAIT_TIMEOUT_S: Final = 10.0
 """Seconds to wait for a killed process to exit. One that takes longer is blocked in the kernel."""
 
 
@@ -54,7 +54,7 @@ class ProcessIdentity:
             try:
                 if self.alive:  # checked after opening, so that the pidfd is certainly this process's
                     signal.pidfd_send_signal(handle, signal.SIGKILL)
-                    select.select([handle], [], [], EXIT_TIMEOUT_S)
+                    select.select([handle], [], [], KILL_WAIT_TIMEOUT_S)
             finally:
                 os.close(handle)
 

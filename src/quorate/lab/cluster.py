@@ -44,8 +44,8 @@ from quorate.lab.virtual_machines import VirtualMachineBackend
 from quorate.node.hardening import lock_with_timeout
 from quorate.runtime.clock import boot_time_s
 
-LOCK_TIMEOUT_S: Final = 10.0
-ALL_OTHERS_KEYWORD: Final = "others"
+LAB_LOCK_TIMEOUT_S: Final = 10.0
+OTHER_MACHINES_KEYWORD: Final = "others"
 
 
 @dataclass(frozen=True, slots=True)
@@ -304,10 +304,10 @@ class Lab:
         return found
 
     def _pairs(self, one: str, other: str) -> list[tuple[Machine, Machine]]:
-        if one == ALL_OTHERS_KEYWORD:
+        if one == OTHER_MACHINES_KEYWORD:
             return [(first, second) for second, first in self._pairs(other, one)]
         origin = self.machine(one)
-        if other != ALL_OTHERS_KEYWORD:
+        if other != OTHER_MACHINES_KEYWORD:
             to = self.machine(other)
             if to == origin:
                 raise LabError("machine_named_twice", machine=origin.name)
@@ -375,8 +375,8 @@ def _loopback_machines(directory: Path) -> tuple[Machine, ...]:
 def _locked(directory: Path) -> Iterator[None]:
     descriptor = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        if not lock_with_timeout(descriptor, LOCK_TIMEOUT_S):
-            raise LabError("lab_busy", directory=directory, limit_s=f"{LOCK_TIMEOUT_S:.0f}")
+        if not lock_with_timeout(descriptor, LAB_LOCK_TIMEOUT_S):
+            raise LabError("lab_busy", directory=directory, limit_s=f"{LAB_LOCK_TIMEOUT_S:.0f}")
         yield
     finally:
         os.close(descriptor)

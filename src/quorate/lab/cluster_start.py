@@ -22,12 +22,12 @@ from quorate.lab.virtual_machines import VirtualMachineBackend
 from quorate.node.config.paths import ROOT_ENV_VAR
 from quorate.runtime.shell_scripts import read_script, shell_command
 
-READY_TIMEOUT_S: Final = 30.0
-COMMAND_TIMEOUT_S: Final = 60.0
-RETRY_INTERVAL_S: Final = 0.1
-MAX_UNTHROTTLED_JOINS: Final = 10
+NODE_READY_TIMEOUT_S: Final = 30.0
+CLI_TIMEOUT_S: Final = 60.0
+CLI_RETRY_INTERVAL_S: Final = 0.1
+JOIN_THROTTLE_NODE_COUNT: Final = 10
 """Beyond this many nodes, each one joins only when CPU time is free, because a join loads every node."""
-MIN_IDLE_CORES: Final = 0.3
+MIN_IDLE_CORES_FOR_JOIN: Final = 0.3
 NODE_LOG_FILE: Final = "node.log"
 
 ProgressCallback = Callable[[str], None]
@@ -35,7 +35,7 @@ _ENABLE_NODE: Final = read_script(__file__, "enable-node")
 _WRITE_SETTINGS: Final = read_script(__file__, "write-settings")
 
 
-def idle_cores(seconds: float) -> float:
+def measure_idle_cores(seconds: float) -> float:
     """Return the average number of idle cores on this host over the next `seconds`."""
 
     def idle_s() -> float:
@@ -47,9 +47,9 @@ def idle_cores(seconds: float) -> float:
 
 
 def wait_for_idle_cpu() -> None:
-    """Wait until the host has at least `MIN_IDLE_CORES` idle cores. Give up after `READY_TIMEOUT_S`."""
-    for _ in range(int(READY_TIMEOUT_S)):
-        if idle_cores(1.0) >= MIN_IDLE_CORES:
+    """Wait until the host has at least `MIN_IDLE_CORES_FOR_JOIN` idle cores. Give up after `NODE_READY_TIMEOUT_S`."""
+    for _ in range(int(NODE_READY_TIMEOUT_S)):
+        if measure_idle_cores(1.0) >= MIN_IDLE_CORES_FOR_JOIN:
             return
 
 
@@ -80,7 +80,7 @@ class ClusterBootstrap:
         else:
             self.run_with_retries(first, "status")
         for running, machine in enumerate(others, 1):
-            if running >= MAX_UNTHROTTLED_JOINS:
+            if running >= JOIN_THROTTLE_NODE_COUNT:
                 wait_for_idle_cpu()
             self.join(machine, self.token(first))
             self.run(machine)
@@ -90,13 +90,13 @@ class ClusterBootstrap:
             self.set_up_light_witness(first)
 
     def wait_until_up(self) -> None:
-        """Wait until the cluster has admitted all its nodes, or for at most `READY_TIMEOUT_S`."""
-        deadline_s = time.monotonic() + READY_TIMEOUT_S * self.plan.slow
+        """Wait until the cluster has admitted all its nodes, or for at most `NODE_READY_TIMEOUT_S`."""
+        deadline_s = time.monotonic() + NODE_READY_TIMEOUT_S * self.plan.slow
         while time.monotonic() < deadline_s:
             listed = json.loads(self.run_with_retries(self.plan.node_machines[0], "node", "list", "--json"))
             if all(node["state"] == "up" for node in listed["nodes"]):
                 return
-            time.sleep(RETRY_INTERVAL_S)
+            time.sleep(CLI_RETRY_INTERVAL_S)
         self.say("not all nodes are up yet; see why: quorate lab exec 1 -- quorate status")
 
     def set_up_quorum_storage(self, machine: Machine) -> None:
@@ -129,14 +129,14 @@ class ClusterBootstrap:
 
     def run_with_retries(self, machine: Machine, *argv: str) -> str:
         """Retry a command until it succeeds, and return its output. A node does not respond right after its start."""
-        deadline_s = time.monotonic() + READY_TIMEOUT_S * self.plan.slow
+        deadline_s = time.monotonic() + NODE_READY_TIMEOUT_S * self.plan.slow
         while True:
             done = self._run_command(machine, *argv)
             if done.returncode == 0:
                 return done.stdout
             if time.monotonic() >= deadline_s:
                 raise self._failure(machine, ("quorate", *argv), done)
-            time.sleep(RETRY_INTERVAL_S)
+            time.sleep(CLI_RETRY_INTERVAL_S)
 
     def join(self, machine: Machine, create_token: str) -> None:
         """Join this machine to the cluster."""
@@ -165,7 +165,7 @@ class ClusterBootstrap:
 
     @property
     def _timeout_s(self) -> float:
-        return COMMAND_TIMEOUT_S * self.plan.slow
+        return CLI_TIMEOUT_S * self.plan.slow
 
     def _write_settings(self, machine: Machine) -> None:
         """Write the lab-specific settings to the machine's node.toml.

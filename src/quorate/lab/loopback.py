@@ -16,7 +16,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.proc import children_of
+from quorate.adapters.process.proc import list_child_pids
 from quorate.files.lab_isolation import WEAK_ISOLATION_MARKER
 from quorate.lab.backends import Partition, SharedKernelBackend, base_environment, is_stopped, kill, send_signal, stop
 from quorate.lab.commands import ExecutionTarget
@@ -32,7 +32,7 @@ POWER_OFF_TIMEOUT_S: Final = 10.0
 _ON: Final = "on"
 
 
-def limitations() -> list[str]:
+def describe_limitations() -> list[str]:
     """Return messages for the user on what a lab without namespaces cannot do, and why."""
     limits = (
         "This lab has no network namespaces, because "
@@ -139,7 +139,7 @@ class LoopbackBackend(SharedKernelBackend):
                 if isinstance(problem, PermissionError):
                     unreadable.add(int(entry))
         # In a container, even root cannot read the environment of another user's process, such as the console.
-        while children := unreadable.intersection(children_of(set(found))):
+        while children := unreadable.intersection(list_child_pids(set(found))):
             found += children
         return found
 

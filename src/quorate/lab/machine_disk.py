@@ -26,7 +26,7 @@ MOUNT_OPTIONS: Final = (
     "noauto_da_alloc",  # a rename does not flush the file's data, as on XFS
     "noinit_itable",  # a new image is already all zeros
 )
-LOOP_RELEASE_TIMEOUT_S: Final = 10.0
+LOOP_DETACH_TIMEOUT_S: Final = 10.0
 
 
 def mount(directory: Path) -> None:
@@ -38,7 +38,7 @@ def mount(directory: Path) -> None:
     if not file.exists():
         _create(file)
     # `mount` would reuse the previous device, whose file system is shut down.
-    deadline_s = time.monotonic() + LOOP_RELEASE_TIMEOUT_S
+    deadline_s = time.monotonic() + LOOP_DETACH_TIMEOUT_S
     while devices := _loop_devices(file):
         if time.monotonic() >= deadline_s:
             raise OSError(f"a program outside the machine still uses its disk {devices[0]}")

@@ -21,7 +21,7 @@ from quorate.lab.commands import ExecutionTarget
 from quorate.lab.plan import (
     LEDGER_FILE,
     MACHINE_ENV_VAR,
-    SHADOWED_PATHS,
+    PER_MACHINE_DIRECTORIES,
     SWITCH_MACHINE_NAME,
     LabError,
     LabPlan,
@@ -47,8 +47,8 @@ class NamespaceBackend(SharedKernelBackend):
         root = cgroup.find_root()
         if root is None:
             raise LabError("cgroups_missing")
-        if any(directory.is_relative_to(hidden) for hidden in SHADOWED_PATHS):
-            raise LabError("lab_directory_hidden", directory=directory, hidden=", ".join(SHADOWED_PATHS))
+        if any(directory.is_relative_to(hidden) for hidden in PER_MACHINE_DIRECTORIES):
+            raise LabError("lab_directory_hidden", directory=directory, hidden=", ".join(PER_MACHINE_DIRECTORIES))
         self._directory = directory
         self._systemd = plan.systemd
         self._networks = plan.node_machines[0].networks
@@ -149,7 +149,11 @@ class NamespaceBackend(SharedKernelBackend):
         """Return an environment that contains no paths outside the machine."""
         inherited = {name: value for name, value in base_environment().items() if name != "QUORATE_ROOT"}
         if self._has_systemd(machine):  # the machine has its own programs and its own root user
-            inherited = {"PATH": systemd_machine.DEFAULT_PATH, "HOME": "/root", "TERM": os.environ.get("TERM", "dumb")}
+            inherited = {
+                "PATH": systemd_machine.DEFAULT_SEARCH_PATH,
+                "HOME": "/root",
+                "TERM": os.environ.get("TERM", "dumb"),
+            }
         # The administrator's client contexts are kept in the lab's directory, and are deleted with the lab.
         home = str(self._directory / "administrator")
         return {**inherited, MACHINE_ENV_VAR: machine.name, "XDG_CONFIG_HOME": home}

@@ -37,7 +37,7 @@ SHARED_MOUNT_POINT: Final = "/run/lab/shared"
 """The mount point of the lab's shared directory on every machine."""
 SWITCH_MACHINE_NAME: Final = "switch"
 CLIENT_MACHINE_NAME: Final = "client"
-SHADOWED_PATHS: Final = ("/etc", "/run", "/var/lib", "/var/log", "/proc", "/sys", "/dev")
+PER_MACHINE_DIRECTORIES: Final = ("/etc", "/run", "/var/lib", "/var/log", "/proc", "/sys", "/dev")
 """Every machine has its own version of these directories, so the lab's directory cannot be inside them."""
 
 _NAME = re.compile(r"[a-z][a-z0-9-]{0,19}")

@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
-from quorate.files.mounts import mounts_are_shared
+from quorate.files.mounts import is_root_mount_shared
 from quorate.lab import cgroup
 
 _CAP_NET_ADMIN: Final = 12
@@ -47,7 +47,7 @@ def namespaces_unavailable_reason() -> str:
 def can_use_pid_namespaces() -> bool:
     """Return True if the current user can create the PID namespaces that sandbox resources."""
     user = ["--map-current-user"] if os.geteuid() else []
-    return _can_unshare(*user, *(["--mount-proc"] if mounts_are_shared() else []))
+    return _can_unshare(*user, *(["--mount-proc"] if is_root_mount_shared() else []))
 
 
 def _can_unshare(*options: str) -> bool:

@@ -22,7 +22,7 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 
 DEVICE_DIRECTORY: Final = "/run/disks"
 SHARED_DISK_SIZE_BYTES: Final = 512 << 20
-COMMAND_TIMEOUT_S: Final = 60.0
+DISK_COMMAND_TIMEOUT_S: Final = 60.0
 
 _SHOW: Final = read_script(__file__, "show-disk")
 
@@ -55,7 +55,7 @@ class SharedDisks:
             number = file_systems.device_number(device)
             argv = shell_command(_SHOW, disk_path(disk), device, str(os.major(number)), str(os.minor(number)))
             done = backends.run(
-                self.lab.backend, self.lab.machine(machine), argv, timeout_s=COMMAND_TIMEOUT_S, capture=True
+                self.lab.backend, self.lab.machine(machine), argv, timeout_s=DISK_COMMAND_TIMEOUT_S, capture=True
             )
             if done.returncode:
                 raise LabError("lab_program_failed", command=f"mknod on {name}", problem=backends.error_text(done))

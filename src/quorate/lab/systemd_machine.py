@@ -27,7 +27,7 @@ from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT
 SYSTEMD_EXECUTABLE: Final = "/lib/systemd/systemd"
 ROOTFS_ENV_VAR: Final = "QUORATE_LAB_SYSTEM"
 QUORATE_UNIT: Final = "quorate.service"
-DEFAULT_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+DEFAULT_SEARCH_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 BOOT_CHECK_INTERVAL_S: Final = 0.05
 
 SOURCE_ROOT: Final = Path(__file__).resolve().parents[3]
@@ -72,7 +72,7 @@ def start(root: Path, arguments: tuple[str, ...] = ()) -> NoReturn:
     """
     syscalls.pivot_root(str(root))
     _mount("--make-rshared", "/")
-    environment = {"container": "lxc", "PATH": DEFAULT_PATH}
+    environment = {"container": "lxc", "PATH": DEFAULT_SEARCH_PATH}
     os.execve(SYSTEMD_EXECUTABLE, (SYSTEMD_EXECUTABLE, "--system", "--log-target=journal", *arguments), environment)
 
 

@@ -36,7 +36,7 @@ from quorate.lab.plan import (
 from quorate.model.base import decode, replace
 from quorate.runtime.overriding import override
 
-COMMAND_TIMEOUT_S: Final = 60.0
+SSH_COMMAND_TIMEOUT_S: Final = 60.0
 """Timeout for each command that this module runs on a machine, in guest seconds."""
 CONSOLE_TAIL_LINES: Final = 3
 _SSH_OPTIONS: Final = (
@@ -217,7 +217,9 @@ class VirtualMachineBackend(NamespaceBackend):
 
     def _on_machine(self, machine: Machine, *argv: str) -> list[str]:
         try:
-            done = backends.run(self, machine, argv, timeout_s=COMMAND_TIMEOUT_S * self._hardware.slow, capture=True)
+            done = backends.run(
+                self, machine, argv, timeout_s=SSH_COMMAND_TIMEOUT_S * self._hardware.slow, capture=True
+            )
             if not done.returncode:
                 return done.stdout.splitlines()
             problem = error_text(done)

@@ -111,7 +111,7 @@ def suggest_name(name: str, known: Iterable[str]) -> str:
     return folded[near[0]] if near else ""
 
 
-def to_capped_problems(
+def build_capped_problems(
     found: Sequence[T], problem: Callable[[T], Problem], max_problems: int = MAX_REPORTED_PROBLEMS
 ) -> list[Problem]:
     """Convert up to `max_problems` entries of `found` to problems, and add an "N more" error if needed."""

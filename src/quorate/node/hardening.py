@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.model.text.formatting import printable_text
-from quorate.runtime.process_setup import can_raise_priority
+from quorate.runtime.process_setup import try_raise_priority
 
 _MCL_CURRENT: Final = 1
 _MCL_FUTURE: Final = 2
@@ -131,7 +131,7 @@ def harden(options: Mapping[str, object]) -> None:
             os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(min(realtime_priority, 99)))
         except OSError:
             log("no real-time priority (CAP_SYS_NICE is missing); heartbeats may be late if this machine is busy")
-    if not can_raise_priority():
+    if not try_raise_priority():
         log(
             "the daemon and etcd have no priority (CAP_SYS_NICE is missing); a single node may lose its lease "
             "if the machine is busy"

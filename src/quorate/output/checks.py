@@ -11,7 +11,7 @@ from quorate.output.page import Page, Section, Table
 from quorate.output.times import format_utc_time
 from quorate.schema.checks import CheckList, CheckView
 
-MAX_LISTED_NODES: Final = 5
+MAX_NODE_NAMES_PER_ROW: Final = 5
 
 
 def checks_table(found: CheckList) -> Table:
@@ -20,7 +20,7 @@ def checks_table(found: CheckList) -> Table:
     for check in found.checks:
         for state, count in sorted(Counter(one.state for one in check.nodes).items()):
             same = [one for one in check.nodes if one.state == state]
-            nodes = ", ".join(one.node for one in same) if count <= MAX_LISTED_NODES else pluralize(count, "node")
+            nodes = ", ".join(one.node for one in same) if count <= MAX_NODE_NAMES_PER_ROW else pluralize(count, "node")
             rows.append((check.name, state, nodes, same[0].problem or "-"))
     return Table(("check", "state", "nodes", "last error"), tuple(rows))
 

@@ -13,7 +13,7 @@ from quorate.schema.incidents import IncidentList, IncidentSummary
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
 from quorate.schema.previews import FailureImpactView, Forecast
 
-DATA_LAG_THRESHOLD_S: Final = 3.0
+LIVE_DATA_MAX_AGE_S: Final = 3.0
 STALE_DATA_THRESHOLD_S: Final = 10.0
 GROUP_START_GRACE_S: Final = 10.0
 MAX_VOTERS_DRAWN_AS_DOTS: Final = 9
@@ -56,13 +56,13 @@ class ClusterSummary(LocalValue):
     def is_stale(self) -> bool:
         """Return True if the page's data may be outdated: the node's cache is too old, or the cluster has no quorum."""
         # Without a majority, lost voters are not recorded, but the cache ages.
-        timeout_s = DATA_LAG_THRESHOLD_S if self.me.lease_over else STALE_DATA_THRESHOLD_S
+        timeout_s = LIVE_DATA_MAX_AGE_S if self.me.lease_over else STALE_DATA_THRESHOLD_S
         return self.age_s >= timeout_s or len(self.status.store.voters_up) < self.status.store.majority
 
     @property
     def freshness(self) -> str:
         """Return a label with the age of the cluster data and the node that served it."""
-        if self.age_s < DATA_LAG_THRESHOLD_S:
+        if self.age_s < LIVE_DATA_MAX_AGE_S:
             return f"Live from {self.me.node}"
         return f"As of {self.age_s:.0f} s ago, from {self.me.node}"
 

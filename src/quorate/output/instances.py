@@ -16,7 +16,7 @@ def location_text(group: GroupView) -> str:
     return f"{group.owner} → {group.moving_to}" if group.moving_to else group.owner
 
 
-def runs_on(group: GroupView, node: str) -> bool:
+def is_group_on_node(group: GroupView, node: str) -> bool:
     """Return True if the node owns the group or has an instance of it."""
     instances = group.instances.nodes if group.instances is not None else ()
     return group.owner == node or any(one.node == node and one.state != "offline" for one in instances)

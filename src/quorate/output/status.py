@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from quorate.model.problems import Severity
 from quorate.model.text.formatting import humanize_identifier, join_names, pluralize
-from quorate.output.cluster_summary import DATA_LAG_THRESHOLD_S
+from quorate.output.cluster_summary import LIVE_DATA_MAX_AGE_S
 from quorate.schema.objects import ClusterStatus, HeartbeatIntervalsView, StoreView
 
 
 def is_outdated(status: ClusterStatus) -> bool:
     """Return True if the node that served this status has a stale cache of the cluster database."""
-    return status.as_of.age_s >= DATA_LAG_THRESHOLD_S
+    return status.as_of.age_s >= LIVE_DATA_MAX_AGE_S
 
 
 def status_headline(status: ClusterStatus) -> str:

@@ -32,7 +32,7 @@ class DaemonObjectRef(LocalValue):
     target: object
 
 
-def by_reference(target: T) -> T:
+def pass_by_reference(target: T) -> T:
     """Mark an argument of a worker-process job as passed by reference, instead of being pickled.
 
     The job gets a proxy, whose method calls run in the daemon. Each call blocks, and its result is cached for the job.

@@ -16,7 +16,7 @@ from quorate.adapters.process.capabilities import UNNEEDED_CAPABILITIES
 from quorate.adapters.process.syscalls import drop_capabilities
 from quorate.resource_host.runner import ResourceHostRunner
 from quorate.resource_host.settings import HostSettings
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.overriding import override
 from quorate.wire.host_channel import EXIT_USAGE
 from quorate.wire.lease_page import BadLeasePage
@@ -94,7 +94,7 @@ class _PausableLoop(asyncio.SelectorEventLoop):
     @override
     def time(self) -> float:
         """Return the time of the loop, in seconds."""
-        return running_time_s(super().time)
+        return unfrozen_time_s(super().time)
 
 
 if __name__ == "__main__":

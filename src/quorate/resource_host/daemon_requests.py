@@ -16,9 +16,9 @@ from quorate.resource_host.lifecycle.instance import Instance
 from quorate.wire.host_channel import ClusterResponse, RequestToCluster
 from quorate.wire.program_requests import NO_CONTENT_RESPONSE, ProgramAnswer, ProgramRequest, error_response
 
-RESPONSE_TIMEOUT_S: Final = 10.0
+DAEMON_RESPONSE_TIMEOUT_S: Final = 10.0
 """The response timeout. The daemon restarts in about two seconds."""
-RETRY_DELAY_S: Final = 0.1
+REQUEST_RESEND_DELAY_S: Final = 0.1
 """The delay before a request is retried because the daemon is not ready to handle it."""
 LOCKS_URL_PATH: Final = "/v1/locks"
 
@@ -41,7 +41,7 @@ class DaemonRequestForwarder:
         takes_lock = request.path.startswith(LOCKS_URL_PATH)
         reports.uses_locks |= takes_lock
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(RESPONSE_TIMEOUT_S):
+            async with asyncio.timeout(DAEMON_RESPONSE_TIMEOUT_S):
                 while instance.reports is reports:
                     response = await self._request_once(
                         RequestToCluster(request_id, instance.resource_id, instance.token, request)
@@ -52,7 +52,7 @@ class DaemonRequestForwarder:
                                 request.method, request.path.removeprefix(LOCKS_URL_PATH).removeprefix("/")
                             )
                         return response
-                    await asyncio.sleep(RETRY_DELAY_S)
+                    await asyncio.sleep(REQUEST_RESEND_DELAY_S)
         return error_response(503, error("program_service_silent"))
 
     async def _request_once(self, message: RequestToCluster) -> ProgramAnswer | None:

@@ -23,7 +23,7 @@ from quorate.resource_host.facilities.addresses import VirtualIpManager
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.mounts import resolve_mount_source
 from quorate.resource_host.facilities.units import SystemdUnitManager
-from quorate.resource_host.type_code import call_type_method, safe_text
+from quorate.resource_host.type_code import call_type_method, sanitize_report_text
 from quorate.resources import UnknownType, find_type
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
@@ -90,12 +90,12 @@ async def _run_checks(request: PreflightRequest) -> PreflightResult:
     except UnknownType as problem:
         return PreflightResult(unusable=_truncate(problem))
     except Exception as problem:  # noqa: BLE001 - the code of the type can raise anything
-        return PreflightResult(unusable=_truncate(f"its check has failed: {safe_text(problem)}"))
+        return PreflightResult(unusable=_truncate(f"its check has failed: {sanitize_report_text(problem)}"))
 
 
 def _truncate(what: object) -> str:
     return SecretMask().mask_and_truncate(
-        safe_text(what), MAX_CHECK_MESSAGE_LENGTH
+        sanitize_report_text(what), MAX_CHECK_MESSAGE_LENGTH
     )  # a preflight check gets no secrets
 
 

@@ -11,7 +11,7 @@ from collections import deque
 from typing import Final
 
 MIN_OUTAGE_GAP_S: Final = 1.0
-OUTAGE_MISSED_RENEWALS: Final = 3
+MISSED_RENEWALS_FOR_OUTAGE: Final = 3
 """A gap between lease renewals is a network outage if it exceeds this many usual gaps, and `MIN_OUTAGE_GAP_S`."""
 RENEWAL_GAP_SAMPLE_COUNT: Final = 9
 OUTAGE_RECOVERY_GRACE_S: Final = 5.0
@@ -41,7 +41,7 @@ class OutageDetector:
         if left_s and abs(now_s + left_s - self._lease_until_s) > 0.001:
             self._gaps_s.append(gap_s)
             self._outage_gap_s = max(
-                MIN_OUTAGE_GAP_S, OUTAGE_MISSED_RENEWALS * sorted(self._gaps_s)[RENEWAL_GAP_SAMPLE_COUNT // 2]
+                MIN_OUTAGE_GAP_S, MISSED_RENEWALS_FOR_OUTAGE * sorted(self._gaps_s)[RENEWAL_GAP_SAMPLE_COUNT // 2]
             )
             self._renewed_s, self._lease_until_s = now_s, now_s + left_s
 

@@ -50,7 +50,7 @@ from quorate.resource_host.secret_registry import SecretRegistry
 from quorate.resource_host.server import CommandConnection, CommandServer
 from quorate.resource_host.settings import HostSettings
 from quorate.resource_host.stray_resources import StrayResourceCleaner
-from quorate.resource_host.type_code import safe_text
+from quorate.resource_host.type_code import sanitize_report_text
 from quorate.resource_host.type_limits import ResourceTypeLimiter
 from quorate.resource_host.watchdog_thread import WatchdogThread
 from quorate.resources import UnknownType, find_type, is_ocf_agent_type
@@ -433,7 +433,7 @@ class ResourceHostRunner:
                 kind = find_type(command.type_name)
             properties = resolve_properties(kind.manifest, command.properties, command.secrets)
         except UnknownType as problem:
-            self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, safe_text(problem))
+            self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, sanitize_report_text(problem))
             return
         except Refused as problem:
             self._refuse(command, channel.RefusalCode.PROPERTIES_INVALID, str(problem))
@@ -448,7 +448,7 @@ class ResourceHostRunner:
             try:
                 instance = Instance(command, kind, properties, self)
             except (Exception, SystemExit) as problem:  # noqa: BLE001 - a type may raise anything
-                self._refuse(command, channel.RefusalCode.OPEN_FAILED, safe_text(problem))
+                self._refuse(command, channel.RefusalCode.OPEN_FAILED, sanitize_report_text(problem))
                 return
             opening = start_task(self._finish_open(instance, previous), f"open {command.resource_id}")
             self._opening[command.resource_id] = opening
@@ -461,7 +461,7 @@ class ResourceHostRunner:
             ]:  # the first result is cached for all resources of the agent
                 await in_thread(find_type, command.type_name)
         except UnknownType as problem:
-            self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, safe_text(problem))
+            self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, sanitize_report_text(problem))
             return
         finally:
             del self._opening[command.resource_id]
@@ -487,7 +487,7 @@ class ResourceHostRunner:
                 await previous.close()
             await instance.open()
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
-            self._refuse(instance.spec, channel.RefusalCode.OPEN_FAILED, safe_text(problem))
+            self._refuse(instance.spec, channel.RefusalCode.OPEN_FAILED, sanitize_report_text(problem))
         else:
             self._instances[instance.resource_id] = instance
             self.report(instance.state())

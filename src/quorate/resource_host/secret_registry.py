@@ -24,9 +24,9 @@ if TYPE_CHECKING:
 
 MAX_MASKED_VALUES_PER_SECRET: Final = 4
 """How many values of one property are masked. A program can still be using a previous value."""
-MAX_LOG_LENGTH: Final = 500
+MAX_LOG_LINE_LENGTH: Final = 500
 """The maximum length of a log line from a resource type, in characters (behaviours 04 §4)."""
-MAX_DETAIL_LENGTH: Final = 2000
+MAX_STATUS_DETAIL_LENGTH: Final = 2000
 _EMPTY_MASK: Final = SecretMask()
 
 
@@ -70,7 +70,9 @@ class SecretRegistry:
             case channel.InventoryReport():
                 return replace(report, states=tuple(map(self._mask_state, report.states)))
             case channel.LogRecord():
-                return replace(report, text=self._mask_and_truncate(report.resource_id, report.text, MAX_LOG_LENGTH))
+                return replace(
+                    report, text=self._mask_and_truncate(report.resource_id, report.text, MAX_LOG_LINE_LENGTH)
+                )
             case channel.ReplicaReport():
                 hide = partial(self._mask_and_truncate, report.resource_id)
                 texts: dict[str, Any] = {name: hide(getattr(report.details, name)) for name in PROGRAM_OUTPUT_FIELDS}
@@ -92,10 +94,10 @@ class SecretRegistry:
     def _mask_state(self, state: channel.StateReport) -> channel.StateReport:
         hide = partial(self._mask_and_truncate, state.resource_id)
         check = state.check and replace(state.check, problem=hide(state.check.problem))
-        found = hide(state.found, MAX_LOG_LENGTH)
+        found = hide(state.found, MAX_LOG_LINE_LENGTH)
         return replace(state, detail=hide(state.detail), locked=hide(state.locked), found=found, check=check)
 
-    def _mask_and_truncate(self, resource_id: str, text: str, limit: int = MAX_DETAIL_LENGTH) -> str:
+    def _mask_and_truncate(self, resource_id: str, text: str, limit: int = MAX_STATUS_DETAIL_LENGTH) -> str:
         return self.mask_of(resource_id).mask_and_truncate(text, limit)
 
     def masked_stderr(self) -> io.TextIOWrapper:

@@ -14,7 +14,7 @@ from typing import Final
 
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.start_markers import AgentAction, StartMarker, StartMarkerStore
-from quorate.resource_host.type_code import safe_text
+from quorate.resource_host.type_code import sanitize_report_text
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
@@ -62,7 +62,7 @@ class StrayResourceCleaner:
                 return channel.ControlResponse(command.request_id, await self._run_agent(spec, "probe"))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             if marker is not None:
-                return channel.ControlResponse(command.request_id, problem=safe_text(problem))
+                return channel.ControlResponse(command.request_id, problem=sanitize_report_text(problem))
         return channel.ControlResponse(command.request_id, "")
 
     async def _stop(self, marker: StartMarker) -> None:
@@ -96,7 +96,7 @@ class StrayResourceCleaner:
                     async with semaphore:
                         await self._run_agent(spec, "undo")
                 except Exception as problem:  # noqa: BLE001 - a type may raise anything
-                    failures.append(f"resource {spec.group}/{spec.name} does not stop: {safe_text(problem)}")
+                    failures.append(f"resource {spec.group}/{spec.name} does not stop: {sanitize_report_text(problem)}")
                     return  # its next stop may need the resources that were started before it
 
         async with asyncio.TaskGroup() as tasks:
@@ -115,7 +115,7 @@ class StrayResourceCleaner:
                 await self._stop(marker)
                 break
             except Exception as problem:  # noqa: BLE001 - a type may raise anything
-                self._report_state(marker, channel.ReportedState.UNABLE_TO_STOP, safe_text(problem))
+                self._report_state(marker, channel.ReportedState.UNABLE_TO_STOP, sanitize_report_text(problem))
             await asyncio.sleep(STOP_RETRY_INTERVAL_S)
         self._report_state(marker, channel.ReportedState.FAILED, "its resource host has exited")
         del self.stopping[marker.spec.resource_id]

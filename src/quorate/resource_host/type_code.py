@@ -48,7 +48,7 @@ async def call_type_method(call: Callable[[], Awaitable[ResultT]]) -> ResultT:
         raise WrappedBaseException from cause
 
 
-def safe_text(what: object) -> str:
+def sanitize_report_text(what: object) -> str:
     """Convert a value that a resource type reports into a serializable string of limited length.
 
     For an exception without a message, return its repr.

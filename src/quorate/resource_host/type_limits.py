@@ -21,11 +21,11 @@ from typing import Final
 from quorate.adapters.process.requests import HELPER_CGROUP_ENV_VAR
 from quorate.adapters.program_cgroups import RESOURCE_HOSTS_CGROUP, LimitsUnavailable, cached_controllers
 
-MAX_PROCESSES: Final = 200
-MAX_MEMORY_BYTES: Final = 1 << 30
+MAX_PROCESSES_PER_TYPE: Final = 200
+MAX_TYPE_MEMORY_BYTES: Final = 1 << 30
 CGROUP_PREFIX: Final = "quorate-type-"
 STALE_CGROUP_AGE_S: Final = 60.0
-KILL_TIMEOUT_S: Final = 1.0
+CGROUP_KILL_TIMEOUT_S: Final = 1.0
 """The timeout for killed processes to exit."""
 
 
@@ -45,7 +45,7 @@ class ResourceTypeLimiter:
             _kill_processes(previous)
             previous.rmdir()
         _, hard = resource.getrlimit(resource.RLIMIT_DATA)
-        resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, hard))
+        resource.setrlimit(resource.RLIMIT_DATA, (MAX_TYPE_MEMORY_BYTES, hard))
         with contextlib.suppress(OSError, LimitsUnavailable):
             parent = cached_controllers().parent("pids")
             _remove_stale_cgroups(parent)
@@ -53,7 +53,7 @@ class ResourceTypeLimiter:
             cgroup = parent / f"{CGROUP_PREFIX}{uuid.uuid4().hex}"
             cgroup.mkdir()
             record.write_text(str(cgroup))
-            (cgroup / "pids.max").write_text(str(MAX_PROCESSES))
+            (cgroup / "pids.max").write_text(str(MAX_PROCESSES_PER_TYPE))
             os.environ[HELPER_CGROUP_ENV_VAR] = str(home / "cgroup.procs")
             (cgroup / "cgroup.procs").write_text("0")
             self._cgroup = cgroup
@@ -90,7 +90,7 @@ def _kill_processes(cgroup: Path) -> int:
     (cgroup / "pids.max").write_text("0")  # no process can fork meanwhile
     killed: set[int] = set()
     unreaped: set[int] = set()
-    deadline_s = time.monotonic() + KILL_TIMEOUT_S
+    deadline_s = time.monotonic() + CGROUP_KILL_TIMEOUT_S
     try:
         while time.monotonic() < deadline_s:
             others = {int(pid) for pid in (cgroup / "cgroup.procs").read_text().split()} - {os.getpid()}

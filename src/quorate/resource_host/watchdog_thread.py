@@ -25,17 +25,17 @@ from pathlib import Path
 from typing import Final
 
 from quorate.resource_host.lifecycle.calls import CallTable, RunningCall
-from quorate.runtime.clock import boot_time_s, running_time_s
+from quorate.runtime.clock import boot_time_s, unfrozen_time_s
 from quorate.wire.host_channel import EXIT_DEADLOCK, EXIT_LEASE_EXPIRED
 from quorate.wire.lease_page import LeaseReader
 
-MAX_CHECK_INTERVAL_S: Final = 0.05
+MAX_LEASE_CHECK_INTERVAL_S: Final = 0.05
 """The maximum interval between two checks of the watchdog thread.
 
 The thread cannot sleep until the lease expires, because the lease may be revoked earlier. A sleep also lasts longer
 if the machine is suspended."""
 
-IDLE_CHECK_INTERVAL_S: Final = 1.0
+IDLE_WATCHDOG_INTERVAL_S: Final = 1.0
 """The interval between checks while no resource runs. Only call timeouts need checking then."""
 
 FREEZE_POLL_INTERVAL_S: Final = 0.001
@@ -72,12 +72,12 @@ class WatchdogThread:
         """Callbacks that the watchdog thread runs at each check, with the current time and the remaining lease time.
 
         They must be quick, because the thread checks nothing while they run."""
-        self._lease_left_s = MAX_CHECK_INTERVAL_S
+        self._lease_left_s = MAX_LEASE_CHECK_INTERVAL_S
         self._expired: frozenset[str] = frozenset()
         self._expired_since_s = 0.0
         self._ping_sent_s: float | None = None
-        self._pong_s = running_time_s()
-        self.idle_sleep_s = IDLE_CHECK_INTERVAL_S
+        self._pong_s = unfrozen_time_s()
+        self.idle_sleep_s = IDLE_WATCHDOG_INTERVAL_S
         self._stops = False
         self._woken = threading.Event()
         self._thread = threading.Thread(target=self._run, name="watchdog", daemon=True)  # noqa: TID251 - a guard
@@ -116,9 +116,9 @@ class WatchdogThread:
     def _run(self) -> None:
         while not self._stops:
             now_s = boot_time_s()
-            sleep_s = min(MAX_CHECK_INTERVAL_S, self.check_lease(now_s))
-            if (hanging_call := self.find_hanging_call(running_time_s())) is not None:
-                self._exit_on_deadlock(hanging_call, running_time_s())
+            sleep_s = min(MAX_LEASE_CHECK_INTERVAL_S, self.check_lease(now_s))
+            if (hanging_call := self.find_hanging_call(unfrozen_time_s())) is not None:
+                self._exit_on_deadlock(hanging_call, unfrozen_time_s())
             for periodic_call in self.periodic_calls:
                 periodic_call(now_s, self._lease_left_s)
             if self._started_under:
@@ -132,7 +132,7 @@ class WatchdogThread:
         Exit the process if they do not stop in time. Return the seconds until the next check.
         """
         if self._lease is None:
-            return MAX_CHECK_INTERVAL_S
+            return MAX_LEASE_CHECK_INTERVAL_S
         lease = self._lease.read()
         started = self._started_under.copy()
         # Each resource belongs to the incarnation under which it was started. When a new incarnation begins, no
@@ -145,7 +145,7 @@ class WatchdogThread:
         self._lease_left_s = 0.0 if expired else max(0.0, lease.lease_until_s - now_s)
         if not expired:
             self._expired = expired
-            return max(waits_s, 0.001) if started else MAX_CHECK_INTERVAL_S
+            return max(waits_s, 0.001) if started else MAX_LEASE_CHECK_INTERVAL_S
         if not self._expired:
             self._expired_since_s = now_s - lease.freezing_s
         if expired - self._expired:
@@ -179,7 +179,7 @@ class WatchdogThread:
         return self._calls.longest_running() or no_call
 
     def _pong(self) -> None:
-        self._pong_s = running_time_s()
+        self._pong_s = unfrozen_time_s()
         self._ping_sent_s = None
 
     def _call_in_loop(self, call: Callable[[], None]) -> None:

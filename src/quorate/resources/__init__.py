@@ -69,7 +69,7 @@ class UnknownType(Exception):
     """Raised if this node has no usable type with this name. The message says why."""
 
 
-def built_in_name(type_name: str) -> str:
+def canonical_built_in_name(type_name: str) -> str:
     """Return the canonical name of a built-in resource type (`ip_address` for `IP Address`), or "" for others."""
     name = _WSFC_NAMES.get(type_name.casefold(), type_name)
     return name if name in BUILT_IN_TYPES else ""
@@ -81,7 +81,7 @@ def find_type(type_name: str) -> type[ResourceType]:
     For a custom type, this imports third-party code, which could hang. So the daemon must not call it for custom types;
     only resource hosts and the CLI may.
     """
-    if name := built_in_name(type_name):
+    if name := canonical_built_in_name(type_name):
         built_in: type[ResourceType] = _import_object(BUILT_IN_TYPES[name])
         return built_in
     try:
@@ -96,7 +96,7 @@ def find_manifest(type_name: str) -> Manifest:
 
     The manifest of a custom type is read in a subprocess, which can take seconds.
     """
-    if built_in_name(type_name) or _factory_path(type_name):
+    if canonical_built_in_name(type_name) or _factory_path(type_name):
         return find_type(type_name).manifest
     from quorate.resources.loading.custom_types import TypeLoadError, read_manifest
 
@@ -111,9 +111,9 @@ def is_ocf_agent_type(type_name: str) -> bool:
     return type_name.startswith(("ocf:", REPLICATED_OCF_TYPE_PREFIX))
 
 
-def needs_subprocess(type_name: str) -> bool:
+def manifest_needs_subprocess(type_name: str) -> bool:
     """Return True if reading the manifest of this resource type may start a subprocess."""
-    return is_ocf_agent_type(type_name) or not (built_in_name(type_name) or _factory_path(type_name))
+    return is_ocf_agent_type(type_name) or not (canonical_built_in_name(type_name) or _factory_path(type_name))
 
 
 def _factory_path(type_name: str) -> str:

@@ -9,7 +9,7 @@ from quorate.resources.server_processes import ServerSearchKey, find_server
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow
 
-SERVER_SEARCH_TIMEOUT_S: Final = 30.0
+DB_PROCESS_SCAN_TIMEOUT_S: Final = 30.0
 
 TAKE_OVER_PROPERTY: Final = PropertyDefinition(
     name="take_over",
@@ -19,13 +19,13 @@ TAKE_OVER_PROPERTY: Final = PropertyDefinition(
 )
 
 
-async def require_no_server(key: ServerSearchKey) -> None:
+async def require_no_unmanaged_server(key: ServerSearchKey) -> None:
     """Raise MissingForNow if a database server outside the cluster's control uses the data directory.
 
     MissingForNow makes the caller retry, because the Quorate daemon may be about to stop that server (decision 0298).
     """
     try:
-        found = await DiskExecutor(f"the disk of {key.place}", SERVER_SEARCH_TIMEOUT_S).run(lambda: find_server(key))
+        found = await DiskExecutor(f"the disk of {key.place}", DB_PROCESS_SCAN_TIMEOUT_S).run(lambda: find_server(key))
     except DiskNotResponding as problem:
         raise CannotComeOnlineHere(str(problem)) from problem
     if found is not None:

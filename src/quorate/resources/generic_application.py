@@ -24,7 +24,7 @@ from quorate.resources.progress import wait_with_progress
 from quorate.resources.shared_properties import (
     ENVIRONMENT_PROPERTY,
     SECRET_ENVIRONMENT_PROPERTY,
-    ms_property,
+    duration_property,
     number_property,
     process_limit_properties,
 )
@@ -83,8 +83,10 @@ MANIFEST: Final = Manifest(
             choices=("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2"),
             words="signal that asks the program, and all processes that it started, to stop",
         ),
-        ms_property("stop_grace_ms", "longest time for a normal stop; after it, the program is killed", default=10_000),
-        ms_property(
+        duration_property(
+            "stop_grace_ms", "longest time for a normal stop; after it, the program is killed", default=10_000
+        ),
+        duration_property(
             "finish_timeout_ms",
             "longest time for the last work of a program that has asked the cluster to announce its stop",
             default=10_000,

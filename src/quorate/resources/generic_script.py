@@ -21,7 +21,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.program_checks import check_program
 from quorate.resources.progress import report_waiting, wait_with_progress
 from quorate.resources.sandboxed_service import SandboxedService
-from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, ms_property
+from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, duration_property
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -31,7 +31,7 @@ _NOT_CONFIGURED: Final = 6
 
 
 def _timeout_property(action: str, default_ms: int) -> PropertyDefinition:
-    return ms_property(
+    return duration_property(
         f"{action}_timeout_ms",
         f"longest time for a call with `{action}`; after it, the script is killed, and the call has failed",
         default=default_ms,

@@ -23,7 +23,7 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass
 from quorate.model.resources.subnets import describe_reserved_address
-from quorate.resources.shared_properties import ms_property
+from quorate.resources.shared_properties import duration_property
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import SHORT_FAULT_MS, FacilityError, NoInterface, ServiceAddress
@@ -38,7 +38,7 @@ from quorate.sdk.resource_type import (
 )
 
 NODE_CHECK_PROBE_TIMEOUT_MS: Final = 300
-ONLY_IN_ARP_MODE: Final = ("mode", ("arp",))
+ARP_MODE_CONDITION: Final = ("mode", ("arp",))
 
 MANIFEST: Final = Manifest(
     name="ip_address",
@@ -72,7 +72,7 @@ MANIFEST: Final = Manifest(
         ),
         PropertyDefinition(
             name="subnet_mask",
-            only_with=ONLY_IN_ARP_MODE,
+            only_with=ARP_MODE_CONDITION,
             reference_alias="SubnetMask",
             kind=PropertyKind.STRING,
             form=PropertyForm.IPV4_MASK,
@@ -92,25 +92,25 @@ MANIFEST: Final = Manifest(
         PropertyDefinition(
             name="network",
             reference_alias="Network",
-            only_with=ONLY_IN_ARP_MODE,
+            only_with=ARP_MODE_CONDITION,
             kind=PropertyKind.STRING,
             default="",
             words="name of a network interface, or a network as address/n; empty: the interface with an address in "
             "the subnet",
         ),
-        ms_property(
+        duration_property(
             "interface_wait_ms",
             "how long the resource stays online if its network interface loses its link or its addresses",
             default=SHORT_FAULT_MS,
             maximum=60_000,
         ),
-        ms_property(
+        duration_property(
             "probe_timeout_ms",
             "how long to check if the address is already in use; 0: no check",
             default=100,
             maximum=10_000,
         ),
-        ms_property(
+        duration_property(
             "probe_fresh_ms",
             "how long the result of an early check is valid, if no machine responded",
             default=5_000,

@@ -19,7 +19,7 @@ from typing import ClassVar, Final
 import msgspec
 
 from quorate.model.base import replace
-from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind
+from quorate.model.resources.properties import PropertyApplyMode, PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.packages import install_hint
 from quorate.runtime.overriding import override
@@ -28,10 +28,10 @@ from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Program, Sandbox
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
 
-MIN_BACKOFF_S: Final = 1.0
+MIN_DNS_UPDATE_BACKOFF_S: Final = 1.0
 """The initial delay before a failed update is retried. It doubles after each failure."""
-MAX_BACKOFF_S: Final = 300.0
-REFRESH_INTERVAL_S: Final = 600.0
+MAX_DNS_UPDATE_BACKOFF_S: Final = 300.0
+DNS_REFRESH_INTERVAL_S: Final = 600.0
 """The interval at which a successful update is repeated, in case the record was changed externally."""
 DNS_SERVER_TIMEOUT_S: Final = 15
 NSUPDATE_TIMEOUT_MS: Final = 20_000
@@ -39,7 +39,7 @@ NSUPDATE_TIMEOUT_MS: Final = 20_000
 NSUPDATE_SCRIPT: Final = read_script(__file__, "nsupdate", UPDATE_LIMIT_S=DNS_SERVER_TIMEOUT_S)
 EXIT_COMMAND_NOT_FOUND: Final = 127
 
-_property: Final = partial(PropertyDefinition, takes_effect=ApplyTime.AT_ONCE)
+_property: Final = partial(PropertyDefinition, takes_effect=PropertyApplyMode.AT_ONCE)
 
 MANIFEST: Final = Manifest(
     name="network_name",
@@ -231,16 +231,16 @@ class NetworkName(ResourceType):
             f"update delete {settings.name} AAAA",
             f"update add {settings.name} {settings.ttl_s} {_record_of(settings.address)}",
         )
-        pause_s = MIN_BACKOFF_S
+        pause_s = MIN_DNS_UPDATE_BACKOFF_S
         while True:
             if problem := await self._send(settings, *replacement):
                 self.context.report_failure("embedded", f"the DNS record {settings.name} was not updated: {problem}")
                 await asyncio.sleep(pause_s)
-                pause_s = min(2 * pause_s, MAX_BACKOFF_S)
+                pause_s = min(2 * pause_s, MAX_DNS_UPDATE_BACKOFF_S)
             else:
                 self.context.clear_failure()
-                await asyncio.sleep(REFRESH_INTERVAL_S)
-                pause_s = MIN_BACKOFF_S
+                await asyncio.sleep(DNS_REFRESH_INTERVAL_S)
+                pause_s = MIN_DNS_UPDATE_BACKOFF_S
 
     async def _send(self, settings: Settings, *changes: str) -> str:
         zone = (f"zone {settings.zone}",) if settings.zone else ()

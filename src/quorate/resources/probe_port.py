@@ -14,12 +14,12 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources import probe_server
 from quorate.resources.sandboxed_service import SandboxedService
-from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker
+from quorate.resources.server_ports import IPV4_WILDCARD, IPV6_WILDCARD, PortChecker
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import Program
 from quorate.sdk.resource_type import ResourceFailed
 
-START_TIMEOUT_MS: Final = 20_000
+PROBE_SERVER_START_TIMEOUT_MS: Final = 20_000
 
 MANIFEST: Final = Manifest(
     name="probe_port",
@@ -54,7 +54,7 @@ class ProbePort(SandboxedService):
         return (await self._ports().node_check(),)
 
     def _ports(self) -> PortChecker:
-        return PortChecker((ALL_IPV4, ALL_IPV6), int(str(self.context.properties["port"])))
+        return PortChecker((IPV4_WILDCARD, IPV6_WILDCARD), int(str(self.context.properties["port"])))
 
     @override
     async def online(self) -> None:
@@ -66,7 +66,7 @@ class ProbePort(SandboxedService):
         port = str(self.context.properties["port"])
         arguments = (sys.executable, "-I", "-S", probe_server.__file__, port)
         result = await self._sandbox.call(
-            Program(arguments=arguments, user="", uses_cluster=False), limit_ms=START_TIMEOUT_MS
+            Program(arguments=arguments, user="", uses_cluster=False), limit_ms=PROBE_SERVER_START_TIMEOUT_MS
         )
         if result.exit_code != 0:
             raise ResourceFailed(f"port {port} cannot be opened: {result.text}")

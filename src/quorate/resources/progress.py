@@ -10,7 +10,7 @@ from typing import Any, Final, TypeVar
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import Context
 
-PROGRESS_INTERVAL_S: Final = 5.0
+PROGRESS_REPORT_INTERVAL_S: Final = 5.0
 """The interval between progress reports. It is far below the time after which a start or stop counts as hung."""
 
 T = TypeVar("T")
@@ -25,7 +25,7 @@ def report_waiting(context: Context, detail: str) -> None:
     context.report_progress(detail, next(_STEPS))
 
 
-async def with_timeout(timeout_s: float, step: Coroutine[Any, Any, T]) -> T:
+async def await_with_timeout(timeout_s: float, step: Coroutine[Any, Any, T]) -> T:
     """Await `step` and return its result. On timeout, cancel it and raise TimeoutError."""
     async with asyncio.timeout(timeout_s):
         return await step
@@ -35,7 +35,7 @@ async def wait_with_progress(context: Context, detail: str, step: Coroutine[Any,
     """Await `step` and return its result, reporting progress so that the start or stop does not time out."""
     task = start_task(step, "long step", raises=Exception)
     try:
-        while not (await asyncio.wait({task}, timeout=PROGRESS_INTERVAL_S))[0]:
+        while not (await asyncio.wait({task}, timeout=PROGRESS_REPORT_INTERVAL_S))[0]:
             report_waiting(context, detail)
         return task.result()
     finally:

@@ -20,11 +20,11 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CannotStart, Sandbox
 from quorate.sdk.resource_type import ResourceFailed, ResourceType
 
-GENERIC_PROGRAMS: Final = ("busybox", "cat", "ip", "logger", "runuser", "sleep", "su", "sudo", "tail", "tee")
+COMMON_UTILITY_NAMES: Final = ("busybox", "cat", "ip", "logger", "runuser", "sleep", "su", "sudo", "tail", "tee")
 INITIAL_PROCESS_SCANS: Final = 3
 """How many health checks after a start record the service's processes. One is not enough, because a wrapper can exec
 the real program after the start has returned."""
-MAX_DAEMON_OVERLAP_S: Final = 5.0
+MAX_RESTART_OVERLAP_S: Final = 5.0
 """How long before a daemon exits a similar process may have started and still be taken for its restart."""
 
 
@@ -91,7 +91,7 @@ class DaemonTracker:
         self._known, self._scans = self._known | own, self._scans + 1
         if exited_s is None:
             return
-        since = (exited_s - MAX_DAEMON_OVERLAP_S) * os.sysconf("SC_CLK_TCK")
+        since = (exited_s - MAX_RESTART_OVERLAP_S) * os.sysconf("SC_CLK_TCK")
         gone = self._known - own
         for one in filter(None, map(read_process, process_ids())):
             kind = _kind(one) if one.start_ticks >= since and not one.is_dying else None
@@ -116,7 +116,7 @@ def _command(process: Process) -> tuple[str, ...]:
     with contextlib.suppress(OSError):
         if INTERPRETER_PATTERN.fullmatch(name := process.executable()) or name in {
             *WRAPPER_PROGRAMS,
-            *GENERIC_PROGRAMS,
+            *COMMON_UTILITY_NAMES,
         }:
             program, *arguments = process.arguments()
             return program.rpartition("/")[2].strip(), *filter(None, arguments)

@@ -24,7 +24,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.job_schedule import NextRun, history_cutoff_s, next_run, read_time_zone, schedule_problem
 from quorate.resources.program_checks import check_program
 from quorate.resources.progress import wait_with_progress
-from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, ms_property, number_property
+from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, duration_property, number_property
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import FacilityError, Program, RunningProgram
@@ -33,7 +33,7 @@ from quorate.sdk.stored_values import NotStored
 
 CLOCK_RECHECK_INTERVAL_S: Final = 30.0
 """The system clock can be stepped, so the job rechecks it at least this often."""
-MAX_CLOCK_BEHIND_S: Final = 300.0
+MAX_BACKWARD_CLOCK_STEP_S: Final = 300.0
 STORE_RETRY_INTERVAL_S: Final = 2.0
 
 MANIFEST: Final = Manifest(
@@ -92,13 +92,13 @@ MANIFEST: Final = Manifest(
             words="time zone of the schedule, such as Europe/Berlin; empty: time zone of the node",
         ),
         ENVIRONMENT_PROPERTY,
-        ms_property(
+        duration_property(
             "finish_timeout_ms",
             "how long a run may continue when the resource stops; then the program is asked to stop",
             default=60_000,
             maximum=86_400_000,
         ),
-        ms_property(
+        duration_property(
             "stop_grace_ms", "time for the program to stop after it was asked; then it is killed", default=10_000
         ),
     ),
@@ -176,7 +176,7 @@ class ScheduledJob(ResourceType):
         history, was_behind = await self._load_history(settings), False
         while not self._stopping:
             now_s, cutoff_s = _now_s(), history_cutoff_s(history)
-            is_behind = now_s < cutoff_s - MAX_CLOCK_BEHIND_S
+            is_behind = now_s < cutoff_s - MAX_BACKWARD_CLOCK_STEP_S
             if is_behind and not was_behind:
                 self.context.report_failure("embedded", _clock_behind_message(cutoff_s))
             elif was_behind and not is_behind:

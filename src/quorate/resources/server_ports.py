@@ -20,10 +20,10 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
-ALL_IPV4: Final = "0.0.0.0"  # noqa: S104 - nothing listens here
-ALL_IPV6: Final = "::"
-MIN_POLL_INTERVAL_S: Final = 0.005
-MAX_POLL_INTERVAL_S: Final = 0.1
+IPV4_WILDCARD: Final = "0.0.0.0"  # noqa: S104 - nothing listens here
+IPV6_WILDCARD: Final = "::"
+MIN_LISTEN_POLL_INTERVAL_S: Final = 0.005
+MAX_LISTEN_POLL_INTERVAL_S: Final = 0.1
 _SHARES: Final = "shares port"
 
 
@@ -66,14 +66,14 @@ class PortChecker:
 
     async def wait_until_listening(self, sandbox: Sandbox) -> None:
         """Wait until the server listens. Raise ResourceFailed if it exits or another program listens on its port."""
-        pause_s = MIN_POLL_INTERVAL_S
+        pause_s = MIN_LISTEN_POLL_INTERVAL_S
         while listen_error := await self.listen_error(sandbox):
             if not sandbox.running:
                 raise ResourceFailed("the server exited immediately; its messages are in the cluster log")
             if listen_error.startswith(_SHARES):
                 raise ResourceFailed(f"the server {listen_error}")
             await asyncio.sleep(pause_s)
-            pause_s = min(pause_s + MIN_POLL_INTERVAL_S, MAX_POLL_INTERVAL_S)
+            pause_s = min(pause_s + MIN_LISTEN_POLL_INTERVAL_S, MAX_LISTEN_POLL_INTERVAL_S)
 
     def _addresses(self) -> dict[str, list[str]]:
         if self._resolved is None:
@@ -82,14 +82,14 @@ class PortChecker:
                 family = socket.AF_INET if self._one_per_name and ":" not in host else socket.AF_UNSPEC
                 with contextlib.suppress(OSError, UnicodeError):  # the server reports a name that does not resolve
                     found[host] = [str(one[4][0]) for one in socket.getaddrinfo(host, None, family, socket.SOCK_STREAM)]
-            self._usable_at_start = {one for one in chain(*found.values()) if bind_error(one, 0) == 0}
+            self._usable_at_start = {one for one in chain(*found.values()) if try_bind(one, 0) == 0}
             self._resolved = found
         return self._resolved
 
     def _taken(self) -> str:
         for port in self._ports:
             for address in chain(*self._addresses().values()):
-                if bind_error(address, port) == errno.EADDRINUSE:
+                if try_bind(address, port) == errno.EADDRINUSE:
                     return f"{listening_program(address, port) or 'another program'} uses port {port}"
         return ""
 
@@ -136,7 +136,7 @@ def _is_local(address: str) -> bool:
         return False
 
 
-def bind_error(address: str, port: int) -> int:
+def try_bind(address: str, port: int) -> int:
     """Try to bind a socket as a server would. Return the errno, or 0."""
     try:
         with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET) as tried:

@@ -18,7 +18,7 @@ from typing import Final
 
 from quorate.files.listening import process_ids
 from quorate.files.paths import read_head
-from quorate.files.processes import Process, processes_of, read_process
+from quorate.files.processes import Process, processes_of_users, read_process
 from quorate.model.base import LocalValue, Value
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.unmanaged import VIRTUAL_MACHINE_TYPE
@@ -26,7 +26,7 @@ from quorate.runtime.clock import boot_time_s
 
 REDIS_DATASET_ID_FILE: Final = "appendonlydir/quorate.identity"
 """The file that identifies a Redis dataset if the Redis function with that id was deleted. It is kept with the data."""
-LIBVIRT_DIRECTORY: Final = Path("/run/libvirt/qemu")
+LIBVIRT_RUN_DIRECTORY: Final = Path("/run/libvirt/qemu")
 """The directory with the PID file and status XML of each virtual machine. Only root can write there."""
 MIGRATION_MARKER_URI: Final = "https://quorate.invalid/moved"
 QEMU_USERS: Final = ("root", "libvirt-qemu", "qemu")
@@ -95,7 +95,7 @@ def user_ids(names: Collection[str]) -> set[int]:
 def find_server(key: ServerSearchKey) -> RunningServer | None:
     """Find the running database server, container or VM that matches `key`. Return None if there is none."""
     users = user_ids(key.users)
-    candidates = [found for pid, *_ in processes_of(users) if (found := read_process(pid)) is not None]
+    candidates = [found for pid, *_ in processes_of_users(users) if (found := read_process(pid)) is not None]
     return SERVER_FINDERS[key.type](key, [one for one in candidates if one.user in users])
 
 
@@ -156,7 +156,7 @@ def _container(key: ServerSearchKey, candidates: Sequence[Process]) -> RunningSe
     )
 
 
-def qemu_process(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> Process | None:
+def qemu_process(domain: str, directory: Path = LIBVIRT_RUN_DIRECTORY) -> Process | None:
     """Return the QEMU process of a libvirt domain, or None. The PID file may be stale, so it is verified."""
     file = directory / f"{domain}.pid"
     try:
@@ -172,7 +172,7 @@ def qemu_process(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> Process | 
         return None
 
 
-def find_vm(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> RunningServer | None:
+def find_vm(domain: str, directory: Path = LIBVIRT_RUN_DIRECTORY) -> RunningServer | None:
     """Return a libvirt domain's running VM, or None. Ignore a VM that is still paused after a live migration."""
     if (process := qemu_process(domain, directory)) is None or process.is_dying:
         return None

@@ -39,12 +39,14 @@ def number_property(
     )
 
 
-def ms_property(name: str, words: str, *, default: int, minimum: int = 0, maximum: int = HOUR_MS) -> PropertyDefinition:
+def duration_property(
+    name: str, words: str, *, default: int, minimum: int = 0, maximum: int = HOUR_MS
+) -> PropertyDefinition:
     """Return the definition of a duration property in milliseconds."""
     return number_property(name, words, unit="ms", default=default, minimum=minimum, maximum=maximum)
 
 
-DISK_TIMEOUT_PROPERTY: Final = ms_property(
+DISK_TIMEOUT_PROPERTY: Final = duration_property(
     "disk_timeout_ms", "time without a response after which the disk counts as hanging; 0: never", default=180_000
 )
 """The default exceeds iSCSI's 120 s timeout, because an I/O error stops a group more gracefully than a hang."""

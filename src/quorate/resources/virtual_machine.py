@@ -18,13 +18,13 @@ from xml.etree import ElementTree as ET
 
 import msgspec
 
-from quorate.model.resources.node_check import NOT_RUNNING_CHECK_CODE, NodeCheck
+from quorate.model.resources.node_check import NOT_YET_RUNNING_CHECK_CODE, NodeCheck
 from quorate.model.resources.path_use import PathUse
-from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind
+from quorate.model.resources.properties import PropertyApplyMode, PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
-from quorate.resources.progress import wait_with_progress, with_timeout
+from quorate.resources.progress import await_with_timeout, wait_with_progress
 from quorate.resources.server_processes import MIGRATION_MARKER_URI, qemu_process
 from quorate.resources.shared_properties import number_property
 from quorate.runtime.overriding import override
@@ -34,7 +34,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, Resou
 
 VIRSH_TIMEOUT_MS: Final = 60_000
 MIGRATION_TIMEOUT_MS: Final = 3_600_000
-STATE_POLL_INTERVAL_S: Final = 0.1
+VM_STATE_POLL_INTERVAL_S: Final = 0.1
 VIRSH_METADATA_OPTIONS: Final = ("--uri", MIGRATION_MARKER_URI)
 
 MANIFEST: Final = Manifest(
@@ -71,14 +71,14 @@ MANIFEST: Final = Manifest(
             example="migrate_to=qemu+ssh://{node}/system",
             words="address of libvirt on the next node for live migration, where {node} stands for its name; empty: "
             "the machine is shut down and started again",
-            takes_effect=ApplyTime.AT_ONCE,
+            takes_effect=PropertyApplyMode.AT_ONCE,
         ),
         PropertyDefinition(
             name="migration_options",
             kind=PropertyKind.STRING,
             default="",
             words="more options for `virsh migrate`, quoted as in a shell",
-            takes_effect=ApplyTime.AT_ONCE,
+            takes_effect=PropertyApplyMode.AT_ONCE,
         ),
         number_property(
             "stop_grace_s",
@@ -118,7 +118,7 @@ class VirtualMachine(ResourceType):
         words, reason = f"virtual machine {domain} is off", "a start on another node would run it twice"
         return (
             NodeCheck(
-                code=NOT_RUNNING_CHECK_CODE, words=words, passed=not runs, reason=reason * runs, property="domain"
+                code=NOT_YET_RUNNING_CHECK_CODE, words=words, passed=not runs, reason=reason * runs, property="domain"
             ),
         )
 
@@ -177,7 +177,7 @@ class VirtualMachine(ResourceType):
                     with contextlib.suppress(ResourceFailed, HoldRefused):  # it may have just been started by hand
                         await self._register_process(domain)
                         await self.terminate()
-                    await asyncio.sleep(STATE_POLL_INTERVAL_S)
+                    await asyncio.sleep(VM_STATE_POLL_INTERVAL_S)
         except TimeoutError as problem:
             raise ResourceFailed(
                 f"libvirt still lists the virtual machine {domain}, which was killed; restart libvirt on this node"
@@ -225,7 +225,7 @@ class VirtualMachine(ResourceType):
         assert self._process is not None
         try:
             await self._virsh_checked("shutdown", settings.domain)
-            end = with_timeout(settings.stop_grace_s, self._process.wait())
+            end = await_with_timeout(settings.stop_grace_s, self._process.wait())
             await wait_with_progress(self.context, "waiting for the virtual machine to shut down", end)
         except ResourceFailed as problem:
             self.context.log(f"the virtual machine is powered off without a shutdown: {problem}", level="warning")

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from asyncio.subprocess import Process
 
 DEFAULT_MAX_OUTPUT_BYTES: Final = 1_000_000
-KILL_TIMEOUT_S: Final = 1.0
+EXIT_WAIT_AFTER_KILL_S: Final = 1.0
 """Seconds to wait for a killed process, which cannot die while in uninterruptible disk sleep."""
 _POLL_INTERVAL_S: Final = 0.1
 _ERRORS: Final = {"apart": subprocess.PIPE, "in output": subprocess.STDOUT, "dropped": subprocess.DEVNULL}
@@ -186,7 +186,7 @@ class _Run:
         self._kill()
         for number in list(self._pipes):
             self._close(number)
-        deadline_s = boot_time_s() + KILL_TIMEOUT_S
+        deadline_s = boot_time_s() + EXIT_WAIT_AFTER_KILL_S
         while self._process.poll() is None and (self._program.must_reap or boot_time_s() < deadline_s):
             yield _POLL_INTERVAL_S
 
@@ -244,5 +244,5 @@ async def stop_child_program(process: Process, timeout_s: float) -> None:
         with contextlib.suppress(ProcessLookupError):
             process.kill()
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(KILL_TIMEOUT_S):
+        async with asyncio.timeout(EXIT_WAIT_AFTER_KILL_S):
             await process.wait()

@@ -23,7 +23,7 @@ def total_frozen_s() -> float:
     return _frozen_time_source[0]() if _frozen_time_source else 0.0
 
 
-def running_time_s(clock: Callable[[], float] = boot_time_s) -> float:
+def unfrozen_time_s(clock: Callable[[], float] = boot_time_s) -> float:
     """Return `clock()` minus the seconds for which this process was frozen. Never use this for lease deadlines."""
     while True:
         before_s, now_s = total_frozen_s(), clock()

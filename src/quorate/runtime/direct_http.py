@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from _typeshed import WriteableBuffer
 
-CHUNK_BYTES: Final = 1 << 16
+READ_CHUNK_BYTES: Final = 1 << 16
 MAX_HEADERS: Final = 100
 KEEPALIVE_TIMEOUT_S: Final = 4.0
 """Maximum idle time of a reused connection. The server could close an older one just as a request is sent."""
@@ -64,13 +64,13 @@ class _Response:
         elif "content-length" in self._headers:
             yield from self._exactly(int(self._headers["content-length"]))
         elif self.status not in {204, 304}:
-            yield from iter(lambda: self._file.read1(CHUNK_BYTES), b"")
+            yield from iter(lambda: self._file.read1(READ_CHUNK_BYTES), b"")
             return
         self.leaves_connection_usable = "close" not in self._headers.get("connection", "")
 
     def _exactly(self, size: int) -> Iterator[bytes]:
         while size:
-            if size < 0 or not (part := self._file.read1(min(size, CHUNK_BYTES))):
+            if size < 0 or not (part := self._file.read1(min(size, READ_CHUNK_BYTES))):
                 raise ValueError("the response is incomplete")
             size -= len(part)
             yield part
@@ -85,7 +85,7 @@ class _Response:
         raise ValueError("the response has too many headers")
 
     def _line(self, pattern: str) -> str:
-        line = self._file.readline(CHUNK_BYTES).decode("latin-1")
+        line = self._file.readline(READ_CHUNK_BYTES).decode("latin-1")
         if (found := re.fullmatch(pattern + r"\r\n", line)) is None:
             raise ValueError("the response is not valid HTTP" if line else "the server has closed the connection")
         return found[1]

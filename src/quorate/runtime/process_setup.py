@@ -120,7 +120,7 @@ def lower_priority(nice: int) -> None:
     _set_priority(nice, 1000)
 
 
-def can_raise_priority() -> bool:
+def try_raise_priority() -> bool:
     """Try to raise this process's priority, and return True if that is permitted."""
     try:
         os.setpriority(os.PRIO_PROCESS, 0, DAEMON_NICE)

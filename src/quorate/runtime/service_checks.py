@@ -27,7 +27,7 @@ async def probe_tcp(host: str, port: int) -> None:
     writer.close()
 
 
-def failure_reason(error: BaseException) -> str:
+def describe_probe_error(error: BaseException) -> str:
     """Describe a probe's exception. If it wraps an OSError, describe the OSError instead."""
     cause: BaseException | None = error
     while cause is not None:

@@ -16,8 +16,8 @@ from quorate.runtime.clock import boot_time_s
 
 T = TypeVar("T")
 
-MIN_BACKOFF_S: Final = 0.25
-MAX_BACKOFF_S: Final = 30.0
+MIN_RESTART_BACKOFF_S: Final = 0.25
+MAX_RESTART_BACKOFF_S: Final = 30.0
 """Maximum restart backoff. The delay doubles with each error that occurs soon after a start."""
 TASK_FAILURE_RETENTION_S: Final = 600.0
 
@@ -79,8 +79,8 @@ class Supervisor:
                 return
             if (task := asyncio.current_task()) is not None and task.cancelling():
                 raise asyncio.CancelledError  # an error during cancellation has masked the CancelledError
-            has_worked = self._now_s() - began_s >= MAX_BACKOFF_S
-            pause_s = min(2 * pause_s, MAX_BACKOFF_S) if pause_s and not has_worked else MIN_BACKOFF_S
+            has_worked = self._now_s() - began_s >= MAX_RESTART_BACKOFF_S
+            pause_s = min(2 * pause_s, MAX_RESTART_BACKOFF_S) if pause_s and not has_worked else MIN_RESTART_BACKOFF_S
             await asyncio.sleep(pause_s)
 
     @contextlib.contextmanager

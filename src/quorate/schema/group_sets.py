@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 
-STARTUP_COUNT_ALL = NEVER_MS
+STARTUP_COUNT_ALL = UINT32_MAX
 """The startup count that means "all groups": 0xFFFFFFFF, as in Windows Server Failover Clustering."""
 
 

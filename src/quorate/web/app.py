@@ -47,9 +47,9 @@ from quorate.web.pages.dialog import undo_path
 from quorate.web.pages.groups import group_list_page, group_page, has_node_columns
 from quorate.web.pages.networks import networks_page
 from quorate.web.pages.nodes import node_page, node_rows
-from quorate.web.pages.overview import intentionally_stopped_groups, overview, problem_groups
+from quorate.web.pages.overview import intentionally_stopped_groups, overview_page, problem_groups
 from quorate.web.pages.pagination import CURSOR_PARAMETER, MAX_ROWS_PER_PAGE, page_links
-from quorate.web.pages.problem_panel import LogExcerpt, ProblemPanel, failed_resource, group_panel, log_excerpt
+from quorate.web.pages.problem_panel import LogExcerpt, ProblemPanel, find_failed_resource, group_panel, log_excerpt
 from quorate.web.pages.quorum import quorum_page
 from quorate.web.pages.resources import resource_page
 from quorate.web.pages.search import find_action, find_objects, find_page, find_settings, split_settings_query
@@ -212,7 +212,7 @@ class Console:
             if summary.incidents
             else None
         )
-        content = overview(summary, last, changes, dict(zip(names, found, strict=True)))
+        content = overview_page(summary, last, changes, dict(zip(names, found, strict=True)))
         panels = await asyncio.gather(
             *(self._problem_panel(session, summary, group) for group in problem_groups(summary))
         )
@@ -226,7 +226,7 @@ class Console:
             found = await self._daemon.read(session, path, GroupExplanation)
         except RequestFailed:
             return None
-        log = await _log_tail(self._daemon, session, summary, failed_resource(group.resources))
+        log = await _log_tail(self._daemon, session, summary, find_failed_resource(group.resources))
         return group_panel(summary, group, found, log)
 
     async def _groups(self, request: Request, session: str) -> Response:
@@ -253,7 +253,7 @@ class Console:
             self._daemon.history(session, limit="6", object=name),
             self._daemon.read(session, "/v1/incidents", IncidentList, group=name, limit="6"),
         )
-        log = await _log_tail(self._daemon, session, summary, failed_resource(group.resources))
+        log = await _log_tail(self._daemon, session, summary, find_failed_resource(group.resources))
         content = group_page(summary, group, found, dependencies, changes, incidents, log)
         month = await self._health.this_month(session, summary.me, group.name)
         return self._renderer.show("group.html", session, summary, "groups", content=content, month=month)
@@ -268,7 +268,7 @@ class Console:
             self._daemon.read(session, f"{path}/impact", OfflineImpactView),
             self._daemon.history(session, limit="6", object=name),
         )
-        log = await _log_tail(self._daemon, session, summary, failed_resource((resource,)))
+        log = await _log_tail(self._daemon, session, summary, find_failed_resource((resource,)))
         content = resource_page(summary, resource, found, impact, changes, log)
         return self._renderer.show("resource.html", session, summary, "groups", content=content)
 

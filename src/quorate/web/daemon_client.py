@@ -32,7 +32,7 @@ HISTORY_TIMEOUT_S: Final = 2.0
 EVENT_STREAM_TIMEOUT_S: Final = 30.0
 """Read timeout of the event stream. The daemon sends keepalives more often than this."""
 MAX_CONNECTIONS: Final = 64
-KEEP_ALIVE_S: Final = 2.0
+IDLE_CONNECTION_TIMEOUT_S: Final = 2.0
 """An idle connection is not reused after this time, because the daemon will soon close it."""
 MAX_RESPONSE_BYTES: Final = 64 << 20
 DAEMON_URL: Final = "http://service"
@@ -52,7 +52,9 @@ class DaemonClient:
     """An HTTP client for this node's daemon."""
 
     def __init__(self, socket: Path) -> None:
-        self._http = HttpClient(tls=False, uds=str(socket), max_connections=MAX_CONNECTIONS, keepalive_s=KEEP_ALIVE_S)
+        self._http = HttpClient(
+            tls=False, uds=str(socket), max_connections=MAX_CONNECTIONS, keepalive_s=IDLE_CONNECTION_TIMEOUT_S
+        )
 
     async def __aenter__(self) -> Self:
         return self

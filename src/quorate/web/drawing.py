@@ -31,7 +31,9 @@ def icon(name: str) -> Markup:
     return Markup('<svg class="i" aria-hidden="true"><use href="#i-{}"/></svg>').format(name)
 
 
-def voter_dots(up: int, total: int, needed: int, label: str = "", *, radius: float = 3.5, gap: float = 3) -> Markup:
+def draw_voter_dots(
+    up: int, total: int, needed: int, label: str = "", *, radius: float = 3.5, gap: float = 3
+) -> Markup:
     """Draw one dot per quorum voter, with a divider after the `needed` dots that make a majority.
 
     `up` is the number of working voters. Their dots are filled and come first.
@@ -53,7 +55,7 @@ def voter_dots(up: int, total: int, needed: int, label: str = "", *, radius: flo
     )
 
 
-def phase_bar(phases: Sequence[tuple[str, float, float]], whole: float) -> Markup:
+def draw_timeline_bar(phases: Sequence[tuple[str, float, float]], whole: float) -> Markup:
     """Draw a timeline bar from (name, start, end) tuples. `whole` is the duration of the entire bar."""
     parts = Markup()
     for name, start, end in phases:
@@ -64,7 +66,7 @@ def phase_bar(phases: Sequence[tuple[str, float, float]], whole: float) -> Marku
     return Markup('<svg class="course" aria-hidden="true">{}</svg>').format(parts)
 
 
-def dependency_tree(lanes: Sequence[int], lines: Sequence[tuple[int, int]], signs: Sequence[str]) -> Markup:
+def draw_dependency_graph(lanes: Sequence[int], lines: Sequence[tuple[int, int]], signs: Sequence[str]) -> Markup:
     """Draw the dependency graph next to a table of resources, with one icon from `signs` per row.
 
     `lanes` gives the graph column of each row's icon. `lines` lists the pairs of rows to connect.

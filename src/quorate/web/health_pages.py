@@ -21,7 +21,7 @@ from quorate.schema.objects import WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed, response_or_none
 from quorate.web.pages.alerts import alerts_page
 from quorate.web.pages.availability import AvailabilityRow, availability_page, availability_row
-from quorate.web.pages.drills import DRILL_DESCRIPTIONS, DRILL_SCHEDULE_SETTING_NAMES, drills_page
+from quorate.web.pages.drills import DRILL_DESCRIPTIONS, DRILL_SETTINGS_URL_SEGMENT, drills_page
 from quorate.web.pages.pagination import CURSOR_PARAMETER, page_links
 from quorate.web.renderer import Renderer
 from quorate.web.results import FlashMessageStore, OperationResult
@@ -29,7 +29,7 @@ from quorate.web.security import read_form
 from quorate.web.view_cache import ViewCache
 
 AVAILABILITY_PATH: Final = "/v1/availability"
-TEST_RESULT_WAIT_S: Final = 2.0
+DEVICE_OR_ALERT_TEST_WAIT_S: Final = 2.0
 """How long the page waits for a test of a receiver or fence device. Most tests finish within this time."""
 
 
@@ -103,7 +103,7 @@ class HealthPages:
 
         running = start_task(run(), "test")
         self._results.follow(session, OperationResult(what, "pending", failure="this has failed"), running)
-        await asyncio.wait({running}, timeout=TEST_RESULT_WAIT_S)
+        await asyncio.wait({running}, timeout=DEVICE_OR_ALERT_TEST_WAIT_S)
         return RedirectResponse(back, 303)
 
     async def drills(self, request: Request, session: str) -> Response:
@@ -120,5 +120,5 @@ class HealthPages:
             "settings",
             content=content,
             kinds=DRILL_DESCRIPTIONS,
-            schedule=DRILL_SCHEDULE_SETTING_NAMES,
+            schedule=DRILL_SETTINGS_URL_SEGMENT,
         )

@@ -12,15 +12,15 @@ from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from typing import Final
 
-from quorate.output.cluster_summary import DATA_LAG_THRESHOLD_S
+from quorate.output.cluster_summary import LIVE_DATA_MAX_AGE_S
 from quorate.runtime.tasks import start_supervised
 from quorate.schema.events import StoreChange
 from quorate.schema.objects import WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 
-KEEP_ALIVE_S: Final = 1.0
+SSE_KEEPALIVE_INTERVAL_S: Final = 1.0
 """Keepalive interval for a page's event stream."""
-POLL_INTERVAL_S: Final = 2.0
+SESSION_CHECK_INTERVAL_S: Final = 2.0
 """While pages are open, how often to check the age of the daemon's data and the validity of each session."""
 RECONNECT_DELAY_S: Final = 1.0
 """Delay before reconnecting to the daemon's event stream."""
@@ -58,7 +58,7 @@ class LiveUpdates:
             while self._sessions[session]:  # zero once the daemon has rejected the session
                 change = self._change
                 with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(KEEP_ALIVE_S):
+                    async with asyncio.timeout(SSE_KEEPALIVE_INTERVAL_S):
                         await change.wait()
                 word = b"silent" if not self._is_connected else b"changed" if change.is_set() else b"alive"
                 yield b"event: %s\ndata: \n\n" % word
@@ -100,7 +100,7 @@ class LiveUpdates:
         """
         was_late = is_late = False
         while self._sessions:
-            await asyncio.sleep(POLL_INTERVAL_S)
+            await asyncio.sleep(SESSION_CHECK_INTERVAL_S)
             for session in tuple(self._sessions):
                 try:
                     me = await self._daemon.read(session, "/v1/me", WhoAmI)
@@ -108,7 +108,7 @@ class LiveUpdates:
                     if problem.status == 403:
                         del self._sessions[session]
                 else:
-                    is_late = me.as_of is not None and me.as_of.age_s >= DATA_LAG_THRESHOLD_S
+                    is_late = me.as_of is not None and me.as_of.age_s >= LIVE_DATA_MAX_AGE_S
             if is_late or was_late:
                 self.changed()
             was_late = is_late

@@ -21,8 +21,8 @@ from quorate.wire.console_connection import parse_browser_address
 
 MAX_CONCURRENT_REQUESTS: Final = 1000
 """Maximum concurrent requests. The daemon limits connections, but a request can outlive its connection."""
-STOP_TIMEOUT_S: Final = 2
-STOP_CHECK_INTERVAL_S: Final = 0.5
+SHUTDOWN_TIMEOUT_S: Final = 2
+EXIT_POLL_INTERVAL_S: Final = 0.5
 
 
 class BrowserProtocol(RequestTimeoutProtocol):
@@ -45,10 +45,10 @@ class SlowPollServer(Server):
         """Return when the process must stop."""
         await self.on_tick(0)
         while not self.should_exit:  # noqa: ASYNC110 - uvicorn sets it in the handler of a signal
-            await asyncio.sleep(STOP_CHECK_INTERVAL_S)
+            await asyncio.sleep(EXIT_POLL_INTERVAL_S)
 
 
-def console_config(console: Console, listen_socket: Path) -> Config:
+def uvicorn_config(console: Console, listen_socket: Path) -> Config:
     """Return the uvicorn configuration."""
     return Config(
         console.app(),
@@ -61,7 +61,7 @@ def console_config(console: Console, listen_socket: Path) -> Config:
         date_header=False,
         proxy_headers=False,
         limit_concurrency=MAX_CONCURRENT_REQUESTS,
-        timeout_graceful_shutdown=STOP_TIMEOUT_S,
+        timeout_graceful_shutdown=SHUTDOWN_TIMEOUT_S,
     )
 
 
@@ -69,7 +69,7 @@ async def serve(daemon_socket: Path, listen_socket: Path) -> None:
     """Serve browsers until the process is told to stop."""
     async with DaemonClient(daemon_socket) as daemon:
         console = Console(daemon)
-        await SlowPollServer(console_config(console, listen_socket)).serve()
+        await SlowPollServer(uvicorn_config(console, listen_socket)).serve()
         await console.stop()
 
 

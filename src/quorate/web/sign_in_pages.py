@@ -14,7 +14,7 @@ from quorate.schema.users import SignInRequest
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.renderer import Renderer
 from quorate.web.security import csrf_token, is_same_origin, read_form
-from quorate.wire.console_connection import bind_session_to_address, cookie_of
+from quorate.wire.console_connection import cookie_from_session_key, make_session_key
 
 SESSION_COOKIE_NAME: Final = "__Host-quorate"
 
@@ -98,7 +98,12 @@ class SignInPages:
         if typed and _is_local_path(back):
             response = self._continue(result.session, back, typed)
         response.set_cookie(
-            SESSION_COOKIE_NAME, cookie_of(result.session), secure=True, httponly=True, samesite="strict", path="/"
+            SESSION_COOKIE_NAME,
+            cookie_from_session_key(result.session),
+            secure=True,
+            httponly=True,
+            samesite="strict",
+            path="/",
         )
         return response
 
@@ -114,7 +119,7 @@ class SignInPages:
 def session_token(request: Request) -> str:
     """Return the browser's session token, or "" if it sent no cookie."""
     cookie = request.cookies.get(SESSION_COOKIE_NAME, "")
-    return bind_session_to_address(cookie, _address_of(request)) if cookie else ""
+    return make_session_key(cookie, _address_of(request)) if cookie else ""
 
 
 def _address_of(request: Request) -> str:

@@ -18,7 +18,7 @@ from quorate.schema.events import StoreChange
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.rate_limit import EndpointRateLimiter
-from quorate.web.view_cache import ViewCache, store_position
+from quorate.web.view_cache import ViewCache, store_version
 
 STATUS_PATH: Final = "/v1/cluster"
 MAX_PARTIAL_UPDATE_GROUPS: Final = 20
@@ -56,7 +56,7 @@ class StatusCache:
 
     async def read(self, session: str, me: WhoAmI) -> ClusterStatus:
         """Return the cluster status, refreshed if the cluster database has changed. May raise RequestFailed."""
-        if self._status is not None and self._can_update_partially(store_position(me)):
+        if self._status is not None and self._can_update_partially(store_version(me)):
             if self._updating is None or self._updating.done():
                 self._updating = start_task(
                     self._fetch_changed_groups(session, self._status), "status", raises=RequestFailed

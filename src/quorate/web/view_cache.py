@@ -19,7 +19,7 @@ from quorate.web.rate_limit import EndpointRateLimiter, ViewKey
 V = TypeVar("V", bound=Value)
 CACHE_TTL_S: Final = 10.0
 """Maximum age of a cached view, because parts of it change without a change in the store."""
-OPTIONAL_VIEW_TIMEOUT_S: Final = 2.0
+OPTIONAL_FETCH_TIMEOUT_S: Final = 2.0
 """How long a page waits for an optional API response. On a busy machine, a worker takes longer to start."""
 
 
@@ -84,7 +84,7 @@ class ViewCache:
     async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
         """Return a possibly stale response, or None if the first fetch is slow or the latest fetch has failed."""
         try:
-            async with asyncio.timeout(OPTIONAL_VIEW_TIMEOUT_S):
+            async with asyncio.timeout(OPTIONAL_FETCH_TIMEOUT_S):
                 if (first := self._entries.get((path,))) is not None:
                     await asyncio.wait([first.response])  # a cluster change must not restart the request
                 found = await self.read_allow_stale(session, me, path, kind)
@@ -124,7 +124,7 @@ class ViewCache:
     def _fetch(self, session: str, me: WhoAmI, path: str, kind: type[V], query: dict[str, str]) -> _CacheEntry:
         reading = self._daemon.read(session, path, kind, **query)
         response: asyncio.Task[Value] = start_task(reading, "view", raises=RequestFailed)
-        entry, began_s, key = _CacheEntry(store_position(me), response), _now_s(), _key(path, query)
+        entry, began_s, key = _CacheEntry(store_version(me), response), _now_s(), _key(path, query)
 
         def note_end(_: asyncio.Task[Value]) -> None:
             entry.ended_s = _now_s()
@@ -139,10 +139,10 @@ def _key(path: str, query: Mapping[str, str]) -> ViewKey:
 
 
 def _is_current(entry: _CacheEntry, me: WhoAmI) -> bool:
-    return entry.position == store_position(me) and (not entry.ended_s or _now_s() < entry.ended_s + CACHE_TTL_S)
+    return entry.position == store_version(me) and (not entry.ended_s or _now_s() < entry.ended_s + CACHE_TTL_S)
 
 
-def store_position(me: WhoAmI) -> tuple[int, int]:
+def store_version(me: WhoAmI) -> tuple[int, int]:
     """Return the version of the cluster database, as (generation, revision), from a `/v1/me` response."""
     return (me.as_of.generation, me.as_of.revision) if me.as_of is not None else (0, 0)
 

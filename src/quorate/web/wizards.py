@@ -39,8 +39,8 @@ from quorate.web.pages.quorum_choices import quorum_choices, quorum_dialog
 SERVICE_WIZARD_PATH: Final = "/make/service"
 SERVICE_WIZARD_STEPS: Final = ("Template", "Settings", "Nodes", "Look and create")
 
-OWNER_SETTINGS: Final = frozenset({"possible_owners", "preferred_owners"})
-RESOURCE_TYPE_PREFIXES: Final = {"unit": "systemd:", "disk": "systemd:", "agent": "ocf:"}
+PLACEMENT_SETTING_NAMES: Final = frozenset({"possible_owners", "preferred_owners"})
+TYPE_PREFIX_BY_TEMPLATE: Final = {"unit": "systemd:", "disk": "systemd:", "agent": "ocf:"}
 
 
 class WizardPages:
@@ -76,7 +76,9 @@ class WizardPages:
             problems = (*validate_answers(template, answers), *problems)
         names = {question.name for question in template.questions}
         at_field = {one.where.rpartition(".")[2]: one for one in reversed(problems)}  # the first problem wins
-        if step == 3 and has_errors(one for one in problems if not OWNER_SETTINGS.intersection(one.where.split("."))):
+        if step == 3 and has_errors(
+            one for one in problems if not PLACEMENT_SETTING_NAMES.intersection(one.where.split("."))
+        ):
             step = 2  # the settings must be valid first
         resources = service_resources(answers) if answers.get("name") else ()
         order = {one.name: number for number, one in enumerate(reversed(resources))}
@@ -142,9 +144,9 @@ class WizardPages:
         return self._show("add-node.html", session, summary, "nodes", token=token, command=command, problems=problems)
 
     async def _installed_types(self, session: str, template: str) -> tuple[str, ...]:
-        if template not in RESOURCE_TYPE_PREFIXES:
+        if template not in TYPE_PREFIX_BY_TEMPLATE:
             return ()
-        prefix = RESOURCE_TYPE_PREFIXES[template]
+        prefix = TYPE_PREFIX_BY_TEMPLATE[template]
         found = await self._daemon.read(session, "/v1/resource-types", TypeList, text=prefix)
         return tuple(name.removeprefix(prefix) for name in found.types if name.startswith(prefix))
 

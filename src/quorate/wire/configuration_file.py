@@ -19,11 +19,11 @@ MAX_NESTING_DEPTH: Final = 10
 """Maximum nesting depth of maps and lists. A valid configuration has at most 7."""
 MAX_VALUES_PER_FILE: Final = 150_000
 """Maximum number of values in a file. A value with a long path is charged one extra per
-`PATH_LENGTH_PER_EXTRA_COST`."""
-PATH_LENGTH_PER_EXTRA_COST: Final = 200
-MAX_FILE_PROBLEMS: Final = 50
+`PATH_CHARS_COUNTED_AS_VALUE`."""
+PATH_CHARS_COUNTED_AS_VALUE: Final = 200
+MAX_REPORTED_PROBLEMS: Final = 50
 TAB: Final = "\t"
-MAX_INLINE_LIST_LENGTH: Final = 90
+MAX_INLINE_LIST_CHARS: Final = 90
 
 _WORDS: Final[dict[str, object]] = {
     **dict.fromkeys(("", "~", "null", "Null", "NULL"), None),
@@ -72,7 +72,7 @@ def parse_configuration_file(text: str) -> ParsedConfigurationFile:
     try:
         for event in parse(text, CSafeLoader):
             reader.take(event)
-            if len(content.problems) >= MAX_FILE_PROBLEMS or reader.too_much:
+            if len(content.problems) >= MAX_REPORTED_PROBLEMS or reader.too_much:
                 content.is_whole = False
                 break
     except YAMLError as fault:
@@ -87,7 +87,7 @@ def parse_configuration_file(text: str) -> ParsedConfigurationFile:
 def _tab_indent_problems(text: str) -> list[Problem]:
     starts = enumerate((line[: len(line) - len(line.lstrip())] for line in text.splitlines()), 1)
     places = [f"line {number}, column {start.index(TAB) + 1}" for number, start in starts if TAB in start]
-    return [error("file_has_tab", where=place) for place in places[:MAX_FILE_PROBLEMS]]
+    return [error("file_has_tab", where=place) for place in places[:MAX_REPORTED_PROBLEMS]]
 
 
 class _Reader:
@@ -143,7 +143,7 @@ class _Reader:
             return ""
         inner = self._open[-1]
         if isinstance(inner.items, list) or inner.key is None:  # a key and its value count as one
-            self._values += 1 + len(inner.path) // PATH_LENGTH_PER_EXTRA_COST
+            self._values += 1 + len(inner.path) // PATH_CHARS_COUNTED_AS_VALUE
         if self._values > MAX_VALUES_PER_FILE:
             self.too_much = True
             self._problems.append(error("file_too_many_values", where=f"line {line}", maximum=MAX_VALUES_PER_FILE))
@@ -185,7 +185,7 @@ def serialize_configuration(configuration: Configuration, comments: Iterable[str
         pass
 
     def write_list(dumper: Any, items: list[Any]) -> Any:  # noqa: ANN401 - the library has no types
-        is_short = sum(len(str(item)) + 2 for item in items) < MAX_INLINE_LIST_LENGTH
+        is_short = sum(len(str(item)) + 2 for item in items) < MAX_INLINE_LIST_CHARS
         return dumper.represent_sequence("tag:yaml.org,2002:seq", items, flow_style=is_short)
 
     Dumper.add_representer(list, write_list)

@@ -15,7 +15,7 @@ def browser_socket_name(address: str, port: int, number: int) -> str:
     return f"{_START}{address}/{port}/{number}"
 
 
-def bind_session_to_address(cookie: str, address: str) -> str:
+def make_session_key(cookie: str, address: str) -> str:
     """Return the key by which the daemon identifies a browser session: the cookie and the client address.
 
     Browsers send a cookie to every port of a host, so another program on a node could steal the cookie. With the
@@ -24,7 +24,7 @@ def bind_session_to_address(cookie: str, address: str) -> str:
     return f"{cookie}@{address}"
 
 
-def cookie_of(session: str) -> str:
+def cookie_from_session_key(session: str) -> str:
     """Return the cookie part of a session key."""
     return session.partition("@")[0]
 

@@ -33,7 +33,7 @@ HEADER_FIELD_COUNT: Final = 6
 CODEC_CACHE_SIZE: Final = 128
 """Size of the encode and decode caches. The same message is sent and received on every network."""
 
-INTEGER_UPPER_BOUND: Final = 1 << 63
+FRAME_INTEGER_LIMIT: Final = 1 << 63
 """Exclusive upper bound for integers in a datagram, which keeps arithmetic safe. Real values are far smaller."""
 
 _ENCODER: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False)
@@ -199,7 +199,7 @@ def _decode_tail(end: bytes) -> tuple[Message, RaftLogPosition | None, int]:
 
 def _check_integers(*values: object) -> None:
     for value in values:
-        if type(value) is not int or not 0 <= value < INTEGER_UPPER_BOUND:  # `True` is an int, too
+        if type(value) is not int or not 0 <= value < FRAME_INTEGER_LIMIT:  # `True` is an int, too
             raise TypeError("a whole number is expected")
 
 

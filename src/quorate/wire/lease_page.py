@@ -23,7 +23,7 @@ from typing import Final
 MAGIC: Final = b"QLEASE\x00\x00"
 PAGE_FORMAT_VERSION: Final = 2
 PAGE_BYTES: Final = 256
-ADDRESS_GRACE_PERIOD_S: Final = 10.0
+ADDRESS_LIFETIME_MARGIN_S: Final = 10.0
 
 _HEADER = struct.Struct("<8sQ")
 _CONTENT = struct.Struct("<QQdddd")
@@ -72,7 +72,7 @@ def address_lifetime_s(lease_left_s: float) -> float:
 
     The margin keeps the kernel from removing the address during a stall that ends before the lease expires.
     """
-    return ADDRESS_GRACE_PERIOD_S + lease_left_s
+    return ADDRESS_LIFETIME_MARGIN_S + lease_left_s
 
 
 def _slot(sequence: int, lease: Lease) -> bytes:

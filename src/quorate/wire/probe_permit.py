@@ -27,7 +27,7 @@ def create_permit(random: bytes, key: bytes) -> bytes:
     return MAGIC + random + _mac(random, key)
 
 
-def probe_reply(datagram: bytes, keys: Iterable[bytes]) -> bytes:
+def build_probe_reply(datagram: bytes, keys: Iterable[bytes]) -> bytes:
     """Return the payload to echo for a connectivity probe, or b"" if the probe is not authenticated."""
     if datagram[: len(MAGIC)] != MAGIC or len(datagram) < PERMIT_BYTES + ECHO_PAYLOAD_BYTES:
         return b""

@@ -85,7 +85,7 @@ class HeartbeatKeys:
     """Tells the node's supervisor process that the heartbeat key file has changed."""
 
 
-QUORUM_STORAGE_PROCESS: Final = "quorum"
+STORAGE_PROCESS_NAME: Final = "quorum"
 """Name of the process that controls the quorum storage and runs the etcd member on it."""
 
 

@@ -8,7 +8,7 @@ import pytest
 from in_memory.commands_run import make_group, make_resource, properties_of, run
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.api.stream import event_stream
+from quorate.api.stream import stream_events
 from quorate.control.events.detect import EventDetector
 from quorate.control.events.event import ClusterEvent
 from quorate.control.events.stream import EventBus
@@ -182,7 +182,7 @@ async def test_all_subscribers_get_the_events_in_the_same_order() -> None:
 async def test_subscription_ends_when_the_event_stream_closes() -> None:
     bus = EventBus("run")
     asyncio.get_running_loop().call_soon(bus.close)
-    assert [part async for part in event_stream(bus, "run-0", frozenset(), None)] == [b": quorate events\n\n"]
+    assert [part async for part in stream_events(bus, "run-0", frozenset(), None)] == [b": quorate events\n\n"]
 
 
 async def test_wait_for_online_ends_when_the_group_is_online(world: NodeInMemory) -> None:

@@ -15,7 +15,7 @@ from quorate.control.groups.resource_definition import change_resource
 from quorate.control.queries.objects import show_group, show_resource
 from quorate.model import keys
 from quorate.model.problems import Refused
-from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyKind
+from quorate.model.resources.properties import PropertyApplyMode, PropertyDefinition, PropertyKind
 from quorate.model.resources.resource_type import Manifest, RequiredDependency, ResourceClass, Timeouts
 from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.node.daemon.host_connection import build_open_message
@@ -43,7 +43,7 @@ NAME = manifest(
             kind=PropertyKind.STRING,
             words="its name",
             required=True,
-            takes_effect=ApplyTime.NEXT_ONLINE,
+            takes_effect=PropertyApplyMode.NEXT_ONLINE,
         ),
     ),
 )

@@ -28,7 +28,7 @@ from quorate.model import keys
 from quorate.model.base import CorruptData, replace
 from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.history.changes import (
-    MAX_UNCOMPRESSED_BYTES,
+    MAX_RAW_EDIT_BYTES,
     ChangeEditsRecord,
     HistoryPrunePoint,
     KeyEdit,
@@ -312,7 +312,7 @@ def test_history_compresses_many_values_and_leaves_out_too_many() -> None:
         KeyEdit(key=f"k{n}", after={"text": json.dumps([hash((n, m)) for m in range(60)])}) for n in range(900)
     )
     assert pack_edits(noise) == ChangeEditsRecord(left_out=900)
-    bomb = ChangeEditsRecord(packed=zlib.compress(b" " * (MAX_UNCOMPRESSED_BYTES + 1)))
+    bomb = ChangeEditsRecord(packed=zlib.compress(b" " * (MAX_RAW_EDIT_BYTES + 1)))
     with pytest.raises(CorruptData, match="larger than"):
         unpack_edits(bomb, "past/1")
 

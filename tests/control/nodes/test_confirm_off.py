@@ -14,7 +14,7 @@ from quorate.control.queries.objects import show_node
 from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.messages import Peer, Report
 from quorate.core.authority.renewal import renew_lease_via_store
-from quorate.core.authority.step_context import CommitRequest, StepContext, attestation_of
+from quorate.core.authority.step_context import CommitRequest, StepContext, power_off_attestation_of
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
 from quorate.model.base import decode
@@ -78,7 +78,7 @@ async def test_confirm_off_does_not_believe_a_node_that_was_lost_at_the_same_tim
 async def test_confirm_off_is_recorded_with_author_time_and_reason(world: NodeInMemory) -> None:
     await suspect(world)
     assert (await run(world, off())).changed
-    attestation = attestation_of(world.view.authority.members[3].record)
+    attestation = power_off_attestation_of(world.view.authority.members[3].record)
     assert attestation == PowerOffAttestation(
         kind="confirmed", by="ann", at=world.wall_time(), reason="pulled the plug"
     )
@@ -117,7 +117,7 @@ async def test_new_suspicion_of_a_node_does_not_count_as_confirmed_off(world: No
     ).suspicion is None
     again = await step(world, 1, suspect_again)
     assert again.suspicion is not None
-    assert attestation_of(again) is None
+    assert power_off_attestation_of(again) is None
     assert (await run(world, off())).changed, "it can be confirmed, too"
 
 

@@ -15,14 +15,14 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
-from quorate.model.quorum.etcd_versions import EtcdReport
+from quorate.model.quorum.etcd_versions import NodeEtcdVersions
 from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.schema.nodes import RebuildMemberRequest
 
-OLD = EtcdReport(installed="3.5.16", running="3.5.16", data="3.5")
+OLD = NodeEtcdVersions(installed="3.5.16", running="3.5.16", data="3.5")
 
 
-async def report(world: NodeInMemory, node: int, etcd: EtcdReport, upgrade: str = "") -> None:
+async def report(world: NodeInMemory, node: int, etcd: NodeEtcdVersions, upgrade: str = "") -> None:
     await world.put(
         (
             keys.node_status_key(node, "software"),
@@ -57,7 +57,7 @@ async def test_status_names_an_unsafe_version_before_a_restart_and_no_command_st
 
 async def test_machine_that_was_set_back_is_told_its_version_and_not_to_check_its_disk(world: NodeInMemory) -> None:
     await report(world, 1, OLD)
-    await report(world, 3, EtcdReport(installed="3.4.23", running="3.4.23", data="3.4"))
+    await report(world, 3, NodeEtcdVersions(installed="3.4.23", running="3.4.23", data="3.4"))
     await world.put(
         (keys.node_status_key(3, "store"), EtcdMemberStatus(node=3, incarnation="3.a", fails=True, detail="downgrade"))
     )

@@ -19,7 +19,7 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.versions import PROTOCOL_RELEASE, SoftwareInfo
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageStatus
-from quorate.model.quorum.etcd_versions import EtcdReport
+from quorate.model.quorum.etcd_versions import NodeEtcdVersions
 from quorate.model.quorum.witness_host import WitnessJoinRequest
 from quorate.model.security.shared_keys import KeyRotation, KeyRotationProgress
 from quorate.schema.quorum import QuorumRequest
@@ -115,7 +115,7 @@ async def test_witness_join_is_refused_with_all_errors_together(world: NodeInMem
 
 
 async def test_witness_with_an_etcd_that_cannot_read_the_data_is_refused(world: NodeInMemory) -> None:
-    await world.put((keys.node_status_key(1, "software"), SoftwareInfo(etcd=EtcdReport(data="3.5"))))
+    await world.put((keys.node_status_key(1, "software"), SoftwareInfo(etcd=NodeEtcdVersions(data="3.5"))))
     assert await refusal(world, asked(await token(world), etcd="3.4.23")) == ["etcd_step_refused"]
 
 

@@ -14,7 +14,7 @@ from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.execution.wait import are_votes_settled
 from quorate.control.queries.quorum import check_voter_loss, show_quorum
 from quorate.control.queries.status import cluster_status
-from quorate.core.quorum.light_witness_view import desired_record_holder, is_witness_unused
+from quorate.core.quorum.light_witness_view import desired_witness_holder, is_witness_unused
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
@@ -148,15 +148,15 @@ async def test_removal_of_a_light_witness_takes_until_both_nodes_have_released_i
 async def test_light_witness_names_the_remaining_node_if_the_other_one_is_stopping(two: NodeInMemory) -> None:
     await two.put((keys.SPEC_QUORUM, SPEC), status(1), status(2))
     assert (
-        desired_record_holder(two.view, 1, 2),
-        desired_record_holder(two.view, 2, 1),
-        desired_record_holder(two.view, 1, 0),
+        desired_witness_holder(two.view, 1, 2),
+        desired_witness_holder(two.view, 2, 1),
+        desired_witness_holder(two.view, 1, 0),
     ) == (0, 0, 1)
     await two.put((f"{keys.INTENT_NODE}2", NodeIntent(stopping=True)))
-    assert (desired_record_holder(two.view, 1, 2), desired_record_holder(two.view, 2, 1)) == (1, 1)
+    assert (desired_witness_holder(two.view, 1, 2), desired_witness_holder(two.view, 2, 1)) == (1, 1)
     await two.put((f"{keys.INTENT_NODE}1", NodeIntent(stopping=True)))
-    assert desired_record_holder(two.view, 1, 2) == WITNESS_ALLOWS_EITHER_NODE, (
+    assert desired_witness_holder(two.view, 1, 2) == WITNESS_ALLOWS_EITHER_NODE, (
         "where both stop nobody takes the other's vote"
     )
     await two.put((keys.SPEC_QUORUM, replace(SPEC, model="node_majority")))
-    assert desired_record_holder(two.view, 1, 2) == WITNESS_ALLOWS_NO_NODE
+    assert desired_witness_holder(two.view, 1, 2) == WITNESS_ALLOWS_NO_NODE

@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.forced_epoch import LEGACY_FORCED_EPOCH_INCREMENT, is_superseded
+from quorate.core.authority.forced_epoch import LEGACY_FORCED_EPOCH_INCREMENT, was_quorum_forced_since
 from quorate.core.authority.messages import Heard, Peer
 
 FORCED = Heard(Peer(1, "1.a"), epoch=7 + LEGACY_FORCED_EPOCH_INCREMENT, up=True, acting=True, silent=False)
 
 
 def test_cache_is_abandoned_also_if_the_lost_nodes_have_changed_their_coordinator() -> None:
-    assert is_superseded(7, [FORCED])
-    assert is_superseded(57, [FORCED])
+    assert was_quorum_forced_since(7, [FORCED])
+    assert was_quorum_forced_since(57, [FORCED])
 
 
 def test_empty_or_late_cache_is_kept() -> None:
-    assert not is_superseded(0, [FORCED])
-    assert not is_superseded(FORCED.epoch - 3, [FORCED])
+    assert not was_quorum_forced_since(0, [FORCED])
+    assert not was_quorum_forced_since(FORCED.epoch - 3, [FORCED])
 
 
 def test_cache_is_kept_if_the_forced_cluster_does_not_work() -> None:
-    assert not is_superseded(7, [FORCED._replace(acting=False), FORCED._replace(silent=True)])
+    assert not was_quorum_forced_since(7, [FORCED._replace(acting=False), FORCED._replace(silent=True)])

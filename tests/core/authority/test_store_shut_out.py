@@ -13,7 +13,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.authority.admission import AdmissionController
 from quorate.core.authority.cluster_formation import ClusterFormation
-from quorate.core.authority.compose_order import MembershipTasks, build_sentinel_order
+from quorate.core.authority.compose_order import MembershipOperations, build_sentinel_order
 from quorate.core.authority.coordinator_handover import CoordinatorHandover
 from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.messages import Report
@@ -42,7 +42,9 @@ def holds_without_store(cluster: Cluster) -> bool:
         serial=1, now=9.0, incarnation="1.a", lease_until=99.0, ended="", released_epoch=0, acting=True, heard=()
     )
     context = StepContext(1, FAST_TIMINGS, 9.0, cluster.view.authority, report, "1.a", frozenset())
-    duties = MembershipTasks(FailureDetector(), AdmissionController(), ClusterFormation(9.0), CoordinatorHandover())
+    duties = MembershipOperations(
+        FailureDetector(), AdmissionController(), ClusterFormation(9.0), CoordinatorHandover()
+    )
     return build_sentinel_order(context, duties, serial=1, up=True, leads=True, leaving=False).votes_block
 
 

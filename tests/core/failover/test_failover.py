@@ -11,7 +11,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import JoinRequest
 from quorate.model.records import StorePosition, WatchEvent
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 from quorate.model.resources.workload import GroupMoveRequest, Reason
 
 FAILED = Reason(code="resource_failed_for_good", subject="r")
@@ -134,7 +134,7 @@ def test_stop_report_for_an_older_assignment_does_not_complete_a_move() -> None:
 
 def without_late_retries(cluster: Cluster) -> Cluster:
     for own, known in list(cluster.view.resources.items()):
-        cluster.put(keys.SPEC_RESOURCE + own, replace(known.record, retry_period_on_failure_ms=NEVER_MS))
+        cluster.put(keys.SPEC_RESOURCE + own, replace(known.record, retry_period_on_failure_ms=UINT32_MAX))
     return cluster
 
 

@@ -14,7 +14,7 @@ from quorate.core.fencing.required_proof import (
     meets_proof_level,
     required_proof_level,
 )
-from quorate.core.fencing.targets import FenceTarget, fence_targets, fencing_transaction, still_needs_fencing
+from quorate.core.fencing.targets import FenceTarget, fence_success_transaction, fence_targets, still_needs_fencing
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
@@ -114,7 +114,7 @@ def test_lost_node_is_fenced_if_a_group_waits_for_it_unless_it_asks_to_return() 
     cluster.put(keys.SPEC_FENCE_DEVICE + "pdu", FenceDevice(name="pdu", agent="fence_x", plugs={"3": "7"}))
     assert fence_targets(cluster.view, 1, leads=True) == (late,)
     assert fence_targets(cluster.view, 2, leads=False) == ()
-    (_, writes) = fencing_transaction(cluster.view, late, "pdu", "now")
+    (_, writes) = fence_success_transaction(cluster.view, late, "pdu", "now")
     assert b'"proof":"fenced"' in writes[0].value
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
     assert not still_needs_fencing(cluster.view, late)

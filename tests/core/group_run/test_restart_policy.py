@@ -8,13 +8,13 @@ from hypothesis import strategies as st
 
 from quorate.core.group_run.restart_policy import (
     RestartCounts,
+    apply_restart_policy,
     counts_after_online,
     counts_after_restart,
     requires_failover,
     restart_delay_s,
-    update_counts,
 )
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 from quorate.model.resources.workload import ResourceSpec
 
 
@@ -44,7 +44,7 @@ def test_resource_never_restarts_more_often_than_its_threshold_allows(
     for passed, paused, works in history:
         now += passed
         before = counts
-        counts = update_counts(counts, rules, "failed", now, paused=paused)
+        counts = apply_restart_policy(counts, rules, "failed", now, paused=paused)
         if len(before.restarts) < len(counts.restarts) or (counts.restart_at is not None and before.restart_at is None):
             assert action != 0
             assert not paused
@@ -87,26 +87,27 @@ def test_restart_delay_grows_up_to_its_limit_and_is_never_below_its_first_value(
 def test_restart_delay_is_correct_after_ten_million_restarts() -> None:
     assert restart_delay_s(spec(restart_backoff_factor=1.0), 10_000_000) == 0.5
     assert (
-        restart_delay_s(spec(restart_backoff_factor=100.0, restart_delay_limit_ms=NEVER_MS), 10_000) == NEVER_MS / 1000
+        restart_delay_s(spec(restart_backoff_factor=100.0, restart_delay_limit_ms=UINT32_MAX), 10_000)
+        == UINT32_MAX / 1000
     )
 
 
 def test_unlimited_restart_threshold_remembers_at_most_10000_restarts() -> None:
-    rules, counts = spec(restart_threshold=NEVER_MS, restart_period_ms=0, restart_delay_limit_ms=0), RestartCounts()
+    rules, counts = spec(restart_threshold=UINT32_MAX, restart_period_ms=0, restart_delay_limit_ms=0), RestartCounts()
     counts = RestartCounts(restarts=tuple(float(n) for n in range(10_000)))
-    counts = update_counts(counts, rules, "failed", 10_000.0, paused=False)
+    counts = apply_restart_policy(counts, rules, "failed", 10_000.0, paused=False)
     assert (len(counts.restarts), counts.restart_at) == (10_000, 10_000.0)
 
 
 def test_transient_failures_use_up_no_restart_unless_restarts_are_forbidden() -> None:
     counts = RestartCounts()
     for now in range(0, 120, 10):
-        counts = update_counts(counts, spec(), "failed", now, paused=False, is_transient=True)
+        counts = apply_restart_policy(counts, spec(), "failed", now, paused=False, is_transient=True)
         assert (counts.restart_at, counts.restarts) == (now, ())
         counts = counts_after_online(counts_after_restart(counts, now))
     rules = spec(restart_threshold=0)
     assert requires_failover(
-        update_counts(counts, rules, "failed", 200.0, paused=False, is_transient=True), rules, "failed"
+        apply_restart_policy(counts, rules, "failed", 200.0, paused=False, is_transient=True), rules, "failed"
     )
 
 
@@ -114,8 +115,10 @@ def test_group_leaves_a_node_on_which_transient_failures_never_end() -> None:
     counts = RestartCounts()
     for now in range(0, 230, 10):
         counts = counts_after_online(
-            counts_after_restart(update_counts(counts, spec(), "failed", now, paused=False, is_transient=True), now)
+            counts_after_restart(
+                apply_restart_policy(counts, spec(), "failed", now, paused=False, is_transient=True), now
+            )
         )
     assert requires_failover(
-        update_counts(counts, spec(), "failed", 230.0, paused=False, is_transient=True), spec(), "failed"
+        apply_restart_policy(counts, spec(), "failed", 230.0, paused=False, is_transient=True), spec(), "failed"
     )

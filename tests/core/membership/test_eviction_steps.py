@@ -11,7 +11,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Order, Peer, Report
 from quorate.core.authority.timings import FAST_TIMINGS
-from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes
+from quorate.core.membership.admission_rules import admission_obstacle, nodes_barred_from_joining
 from quorate.core.membership.eviction_steps import (
     EvictionTransaction,
     EvictionWait,
@@ -262,9 +262,9 @@ def test_node_that_is_being_evicted_is_not_admitted() -> None:
     cluster = Cluster()
     cluster.member(3, up=False)
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
-    assert barred_nodes(cluster.view, 0.0) == frozenset()
+    assert nodes_barred_from_joining(cluster.view, 0.0) == frozenset()
     asked(cluster)
-    assert barred_nodes(cluster.view, 0.0) == {3}
+    assert nodes_barred_from_joining(cluster.view, 0.0) == {3}
     assert admission_obstacle(cluster.view, 4, 0.0) is not None, "a stranger"
 
 

@@ -6,7 +6,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.explain.group import explain_group
 from quorate.core.fencing.targets import fence_targets
-from quorate.core.membership.expulsion_limit import expulsion_budget, remaining_expulsions
+from quorate.core.membership.expulsion_limit import node_down_rate_limit, remaining_expulsions
 from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
@@ -64,7 +64,7 @@ def test_lost_node_counts_against_the_expulsion_limit_until_the_period_is_over()
     assert remaining_expulsions(cluster.view, 1000.0) == 1
     lose(cluster, 4, "ended")
     count(cluster, 1100.0)
-    found = expulsion_budget(cluster.view, 1599.0)
+    found = node_down_rate_limit(cluster.view, 1599.0)
     assert found is not None
     assert (found.remaining_expulsions, found.used, found.until_s) == (0, 2, 1600.0)
     assert remaining_expulsions(cluster.view, 1601.0) == 1

@@ -7,12 +7,16 @@ from hypothesis import given
 from hypothesis import strategies as some
 from in_memory.small_views import Cluster
 
-from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes, is_quarantine_overridden
+from quorate.core.membership.admission_rules import (
+    admission_obstacle,
+    is_quarantine_overridden,
+    nodes_barred_from_joining,
+)
 from quorate.core.membership.quarantine import (
     SharedOutageTracker,
     failure_count_transaction,
-    failures_of,
     has_uncounted_failure,
+    node_failure_history,
     quarantine_of,
 )
 from quorate.model import keys
@@ -68,7 +72,7 @@ def test_node_that_fails_too_often_within_an_hour_is_quarantined_for_the_duratio
     assert (found.failures, found.until_s) == (3, 3500.0 + 7200.0)
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.z"))
     for wall_s, out in ((3500.0, True), (10_699.0, True), (10_700.0, False), (1e9, False)):
-        assert (barred_nodes(cluster.view, wall_s) == {3}) is out
+        assert (nodes_barred_from_joining(cluster.view, wall_s) == {3}) is out
     reason = admission_obstacle(cluster.view, 3, 3500.0)
     assert reason is not None
     assert (reason.code, reason.detail) == ("node_quarantined", "3")
@@ -78,10 +82,10 @@ def test_node_that_fails_too_often_within_an_hour_is_quarantined_for_the_duratio
 def test_quarantine_follows_the_threshold_and_the_duration_that_are_set() -> None:
     cluster = made(threshold=5, duration_s=60)
     fail(cluster, 3, 1.0, 2.0, 3.0, 4.0)
-    assert barred_nodes(cluster.view, 4.0) == set()
+    assert nodes_barred_from_joining(cluster.view, 4.0) == set()
     fail(cluster, 3, 5.0)
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.z"))
-    assert [barred_nodes(cluster.view, wall_s) for wall_s in (5.0, 64.0, 65.0)] == [{3}, {3}, set()]
+    assert [nodes_barred_from_joining(cluster.view, wall_s) for wall_s in (5.0, 64.0, 65.0)] == [{3}, {3}, set()]
 
 
 def test_node_is_not_quarantined_if_its_failures_are_further_apart() -> None:
@@ -98,7 +102,7 @@ def test_failure_of_a_node_is_counted_only_once() -> None:
     assert keys.COORDINATOR in {guard.key for guard in guards}
     assert count(cluster, 5.0) == 1
     assert count(cluster, 6.0) == 0
-    assert failures_of(cluster.view, 3).failures == (5.0,)
+    assert node_failure_history(cluster.view, 3).failures == (5.0,)
 
 
 def test_failed_node_is_not_admitted_before_its_failure_is_counted() -> None:
@@ -107,9 +111,9 @@ def test_failed_node_is_not_admitted_before_its_failure_is_counted() -> None:
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
     end(cluster, 3, "a")
     assert has_uncounted_failure(cluster.view, 3)
-    assert barred_nodes(cluster.view, 0.0) == {3}
+    assert nodes_barred_from_joining(cluster.view, 0.0) == {3}
     count(cluster, 0.0)
-    assert barred_nodes(cluster.view, 0.0) == frozenset()
+    assert nodes_barred_from_joining(cluster.view, 0.0) == frozenset()
 
 
 def test_clean_stop_does_not_count_as_a_failure() -> None:
@@ -117,20 +121,20 @@ def test_clean_stop_does_not_count_as_a_failure() -> None:
     for life in "abcdef":
         end(cluster, 3, life, proof="released")
         assert count(cluster, 1.0) == 0
-    assert barred_nodes(cluster.view, 1.0) == frozenset()
+    assert nodes_barred_from_joining(cluster.view, 1.0) == frozenset()
 
 
 def test_quarantine_threshold_0_disables_the_quarantine() -> None:
     cluster = made(threshold=0)
     fail(cluster, 3, *map(float, range(10)))
-    assert failures_of(cluster.view, 3) == NodeFailureHistory()
+    assert node_failure_history(cluster.view, 3) == NodeFailureHistory()
     assert quarantine_of(cluster.view, 3, 10.0) is None
 
 
 def test_quarantine_ends_immediately_when_the_failures_are_cleared() -> None:
     cluster = made()
     fail(cluster, 3, 1.0, 2.0, 3.0)
-    kept = failures_of(cluster.view, 3)
+    kept = node_failure_history(cluster.view, 3)
     cluster.put(f"{keys.NODE_FAILURES}3", NodeFailureHistory(last_counted=kept.last_counted))
     assert quarantine_of(cluster.view, 3, 3.0) is None
     assert count(cluster, 4.0) == 0, "what was cleared is not counted again"
@@ -140,17 +144,17 @@ def test_quarantined_node_is_admitted_if_the_quorum_needs_it() -> None:
     cluster = made()
     fail(cluster, 3, 1.0, 2.0, 3.0)
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.z"))
-    assert barred_nodes(cluster.view, 3.0) == {3}
+    assert nodes_barred_from_joining(cluster.view, 3.0) == {3}
     end(cluster, 2, "x", proof="released")
     assert is_quarantine_overridden(cluster.view, 3, 0.0)
-    assert barred_nodes(cluster.view, 3.0) == frozenset()
+    assert nodes_barred_from_joining(cluster.view, 3.0) == frozenset()
 
 
 def test_node_of_a_two_node_cluster_is_never_kept_out() -> None:
     cluster = made(2)
     fail(cluster, 2, 1.0, 2.0, 3.0)
     cluster.put(keys.join_request_key(2), JoinRequest(node=2, incarnation="2.z"))
-    assert barred_nodes(cluster.view, 3.0) == frozenset()
+    assert nodes_barred_from_joining(cluster.view, 3.0) == frozenset()
 
 
 @given(

@@ -12,8 +12,8 @@ from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Order, Peer, Report
 from quorate.core.authority.timings import FAST_TIMINGS
-from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes
-from quorate.core.membership.versions import ReleaseRange, incompatibility_reason, release_range
+from quorate.core.membership.admission_rules import admission_obstacle, nodes_barred_from_joining
+from quorate.core.membership.versions import ReleaseRange, compatible_release_range, incompatibility_reason
 from quorate.model import keys
 from quorate.model.cluster.membership import JoinRequest
 from quorate.model.cluster.nodes import ClusterSpec
@@ -54,8 +54,8 @@ def test_version_in_the_code_is_that_of_the_package() -> None:
 
 
 def test_cluster_works_with_the_releases_that_all_active_nodes_support() -> None:
-    assert release_range(()) is None
-    assert release_range([runs(3, 2), runs(2, 1)]) == ReleaseRange(highest=2, lowest=2)
+    assert compatible_release_range(()) is None
+    assert compatible_release_range([runs(3, 2), runs(2, 1)]) == ReleaseRange(highest=2, lowest=2)
 
 
 @pytest.mark.conformance("CF-05", "UP-01")
@@ -112,7 +112,7 @@ def admissions(cluster: Cluster, node: int) -> list[purposes.AdmitNode]:
             serial=order.serial, now=now, incarnation="1.a", lease_until=now + 1, ended="", released_epoch=0,
             acting=True, heard=(peer,), order=order,
         )  # fmt: skip
-        cluster.view.authority.barred = barred_nodes(cluster.view, now)
+        cluster.view.authority.barred = nodes_barred_from_joining(cluster.view, now)
         membership.adopt(report)
         made = membership.step(now, cluster.view.authority, report, frozenset())
         order = made.order

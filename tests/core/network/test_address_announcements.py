@@ -7,7 +7,7 @@ import itertools
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.timings import HeartbeatTiming
 from quorate.core.network.address_announcements import (
-    CLONE_ANNOUNCE_DELAY_S,
+    DUPLICATE_NODE_ARP_DELAY_S,
     MAX_ANNOUNCE_INTERVAL_S,
     MIN_ANNOUNCE_INTERVAL_S,
     AnnouncementSchedule,
@@ -47,8 +47,8 @@ def test_number_of_announcements_is_limited_if_a_network_falls_silent_repeatedly
 
 
 def test_refused_copy_of_a_machine_announces_its_addresses_only_after_a_wait() -> None:
-    assert announced(CLONE_ANNOUNCE_DELAY_S - 1.0, refused=True) == []
-    assert announced(CLONE_ANNOUNCE_DELAY_S + 1.0, refused=True), "the other machine may have been switched off"
+    assert announced(DUPLICATE_NODE_ARP_DELAY_S - 1.0, refused=True) == []
+    assert announced(DUPLICATE_NODE_ARP_DELAY_S + 1.0, refused=True), "the other machine may have been switched off"
 
 
 def test_a_network_counts_as_silent_before_its_peers_are_suspected() -> None:

@@ -14,7 +14,7 @@ from quorate.model.base import decode
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.topology import AdapterStatus, HeartbeatPathsStatus, NetworkSpec, NodeAdaptersStatus
 from quorate.model.records import Put
-from quorate.node.daemon.decisions.node_status import connectivity_status_request
+from quorate.node.daemon.decisions.node_status import build_connectivity_write
 
 NETWORK = NetworkSpec(id="net", name="a", prefixes=("10.77.1.0/24",))
 
@@ -110,7 +110,7 @@ def test_report_from_before_the_return_of_a_node_does_not_partition_the_network(
     def report_without_node_3() -> None:
         for node in (1, 2):
             paths = [PathState(other, "a", other != 3, 0, 0, 0, 0) for other in (1, 2, 3) if other != node]
-            request = connectivity_status_request(made.view, node, paths, frozenset(), ())
+            request = build_connectivity_write(made.view, node, paths, frozenset(), ())
             assert request is not None
             (write,) = request.writes
             assert isinstance(write, Put)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.quorum.member_rollback import (
-    RESPONSE_TIMEOUT_S,
+    ROLLBACK_QUERY_TIMEOUT_S,
     DelayMemberStart,
     LogAheadOfCluster,
     LogRollback,
@@ -55,9 +55,13 @@ def test_reports_about_a_previous_etcd_member_do_not_count() -> None:
 
 
 def test_etcd_member_waits_a_limited_time_for_the_reports_of_all_voters() -> None:
-    assert decide_member_start(OWN, [answer(2, saw=100)], {}, OTHERS, RESPONSE_TIMEOUT_S - 0.1) == DelayMemberStart()
-    assert decide_member_start(OWN, [answer(2, saw=100)], {}, OTHERS, RESPONSE_TIMEOUT_S) == "start"
-    assert decide_member_start(OWN, [], {}, OTHERS, RESPONSE_TIMEOUT_S) == "start", "alone it cannot win an election"
+    assert (
+        decide_member_start(OWN, [answer(2, saw=100)], {}, OTHERS, ROLLBACK_QUERY_TIMEOUT_S - 0.1) == DelayMemberStart()
+    )
+    assert decide_member_start(OWN, [answer(2, saw=100)], {}, OTHERS, ROLLBACK_QUERY_TIMEOUT_S) == "start"
+    assert decide_member_start(OWN, [], {}, OTHERS, ROLLBACK_QUERY_TIMEOUT_S) == "start", (
+        "alone it cannot win an election"
+    )
 
 
 def test_etcd_member_starts_after_the_report_of_one_node_that_is_up() -> None:
@@ -71,7 +75,7 @@ def test_report_of_a_node_that_is_silent_now_does_not_count() -> None:
 def test_etcd_member_does_not_start_before_a_voter_with_an_older_disk_stops() -> None:
     seen = {2: RaftLogPosition("b2", 50)}
     assert decide_member_start(
-        OWN, [answer(2, log=40), answer(3)], seen, OTHERS, RESPONSE_TIMEOUT_S
+        OWN, [answer(2, log=40), answer(3)], seen, OTHERS, ROLLBACK_QUERY_TIMEOUT_S
     ) == DelayMemberStart(older=(2,))
     assert decide_member_start(OWN, [answer(2, log=50), answer(3)], seen, OTHERS, 0.0) == "start"
 
@@ -104,11 +108,11 @@ def test_a_running_member_with_an_older_disk_goes_on_if_the_majority_needs_it() 
 def test_a_member_does_not_join_a_majority_that_lacks_its_changes() -> None:
     seen = {2: RaftLogPosition("b2", 50)}
     heard = [running(2, log=40), running(3)]
-    assert decide_member_start(OWN, heard, seen, OTHERS, RESPONSE_TIMEOUT_S - 0.1) == DelayMemberStart(older=(2,))
-    assert decide_member_start(OWN, heard, seen, OTHERS, RESPONSE_TIMEOUT_S) == LogAheadOfCluster(of=(2,))
+    assert decide_member_start(OWN, heard, seen, OTHERS, ROLLBACK_QUERY_TIMEOUT_S - 0.1) == DelayMemberStart(older=(2,))
+    assert decide_member_start(OWN, heard, seen, OTHERS, ROLLBACK_QUERY_TIMEOUT_S) == LogAheadOfCluster(of=(2,))
 
 
 def test_member_waits_until_a_member_with_an_older_disk_has_left_the_majority() -> None:
     seen = {2: RaftLogPosition("b2", 50)}
     heard = [running(2, log=40), running(3), running(4), running(5)]
-    assert decide_member_start(OWN, heard, seen, (2, 3, 4, 5), RESPONSE_TIMEOUT_S) == DelayMemberStart(older=(2,))
+    assert decide_member_start(OWN, heard, seen, (2, 3, 4, 5), ROLLBACK_QUERY_TIMEOUT_S) == DelayMemberStart(older=(2,))

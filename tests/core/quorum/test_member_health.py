@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.quorum.member_health import (
-    UNRESPONSIVE_AFTER_S,
+    MEMBER_UNRESPONSIVE_AFTER_S,
     MemberHealth,
     compare_data_hashes,
     find_failure_cause,
@@ -15,11 +15,11 @@ def test_a_member_fails_when_it_has_been_silent_for_longer_than_a_start_takes() 
     health = MemberHealth()
     assert not health.has_failed(0.0)
     health.record_check(0.0, responded=False)
-    health.record_check(UNRESPONSIVE_AFTER_S - 1, responded=False)
-    assert not health.has_failed(UNRESPONSIVE_AFTER_S - 1)
-    assert health.has_failed(UNRESPONSIVE_AFTER_S)
-    health.record_check(UNRESPONSIVE_AFTER_S, responded=True)
-    assert not health.has_failed(UNRESPONSIVE_AFTER_S + 1)
+    health.record_check(MEMBER_UNRESPONSIVE_AFTER_S - 1, responded=False)
+    assert not health.has_failed(MEMBER_UNRESPONSIVE_AFTER_S - 1)
+    assert health.has_failed(MEMBER_UNRESPONSIVE_AFTER_S)
+    health.record_check(MEMBER_UNRESPONSIVE_AFTER_S, responded=True)
+    assert not health.has_failed(MEMBER_UNRESPONSIVE_AFTER_S + 1)
     health.reset()
     assert not health.has_failed(1000.0)
 

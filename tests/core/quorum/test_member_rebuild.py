@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.core.network.discovery import is_machine_replaced
-from quorate.core.quorum.member_rebuild import DUPLICATE_NODE_DETECTION_S, rebuild_obstacle
+from quorate.core.quorum.member_rebuild import DUPLICATE_NODE_REBUILD_DELAY_S, rebuild_obstacle
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.topology import AdapterStatus, HeartbeatPathsStatus, NodeAdaptersStatus
@@ -44,7 +44,11 @@ def test_etcd_member_is_not_rebuilt_while_two_machines_claim_its_node(cluster: C
 
 
 def test_member_is_not_rebuilt_within_a_minute_after_another_machine_became_its_node(cluster: Cluster) -> None:
-    for ago_s, allowed in ((1.0, False), (DUPLICATE_NODE_DETECTION_S - 1.0, False), (DUPLICATE_NODE_DETECTION_S, True)):
+    for ago_s, allowed in (
+        (1.0, False),
+        (DUPLICATE_NODE_REBUILD_DELAY_S - 1.0, False),
+        (DUPLICATE_NODE_REBUILD_DELAY_S, True),
+    ):
         status = NodeAdaptersStatus(node=3, incarnation="3.a", other_machine_at_s=NOW_S - ago_s)
         cluster.put(keys.node_status_key(3, "adapters"), status)
         assert (violation(cluster) == "") == allowed

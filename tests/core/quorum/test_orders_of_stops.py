@@ -21,7 +21,7 @@ from quorate.core.quorum.light_witness import (
     ArbitrationDelays,
     ReplaceWitnessRecord,
     TieBreakInputs,
-    light_witness_step,
+    next_tie_break_step,
 )
 from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model import keys
@@ -142,7 +142,7 @@ def wins_light_witness(state: State, node: int) -> bool:
         head_start=True,
         voters="both" if len(state.known[node - 1]) == 2 else "other",
     )
-    return light_witness_step(inputs, ArbitrationDelays(1.0, 1.0), None) == ReplaceWitnessRecord(node)
+    return next_tie_break_step(inputs, ArbitrationDelays(1.0, 1.0), None) == ReplaceWitnessRecord(node)
 
 
 def switched(state: State, machine: int) -> State:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.quorum.vote_of_stopping_node import is_giving_up_vote
+from quorate.core.quorum.vote_of_stopping_node import should_drop_vote_on_stop
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID, QuorumSpec, QuorumStorageStatus
@@ -24,24 +24,24 @@ def voting(count: int, *, down: tuple[int, ...] = (), stopping: tuple[int, ...] 
 def test_stopping_node_of_two_gives_up_its_vote_until_it_starts_again() -> None:
     """Before, the groups of the other node ended whenever a node was restarted."""
     two = voting(2, stopping=(2,))
-    assert is_giving_up_vote(two.view, 2)
+    assert should_drop_vote_on_stop(two.view, 2)
     two.put(f"{keys.SPEC_NODE}2", NodeSpec(node=2, name="n2", vote_pending=True))
-    assert is_giving_up_vote(two.view, 2), "it does not change its mind on the way"
+    assert should_drop_vote_on_stop(two.view, 2), "it does not change its mind on the way"
     two.put(f"{keys.SPEC_NODE}2", NodeSpec(node=2, name="n2"))
     two.member(2, up=False)
-    assert is_giving_up_vote(two.view, 2)
+    assert should_drop_vote_on_stop(two.view, 2)
     two.node(2, stopping=False)
-    assert not is_giving_up_vote(two.view, 2)
+    assert not should_drop_vote_on_stop(two.view, 2)
 
 
 def test_last_of_three_nodes_continues_after_the_others_stopped_one_by_one() -> None:
     """All groups had moved to it, and ended with the second stop."""
     three = voting(3, stopping=(1,), down=(1,))
-    assert not is_giving_up_vote(three.view, 1), "the others have a majority"
+    assert not should_drop_vote_on_stop(three.view, 1), "the others have a majority"
     three.node(3, stopping=True)
-    assert is_giving_up_vote(three.view, 1)
-    assert is_giving_up_vote(three.view, 3)
-    assert not is_giving_up_vote(three.view, 2)
+    assert should_drop_vote_on_stop(three.view, 1)
+    assert should_drop_vote_on_stop(three.view, 3)
+    assert not should_drop_vote_on_stop(three.view, 2)
 
 
 @pytest.mark.parametrize(
@@ -55,13 +55,13 @@ def test_last_of_three_nodes_continues_after_the_others_stopped_one_by_one() -> 
     ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_stopping_node_keeps_its_vote_if_the_others_gain_nothing(made: Cluster, why: str) -> None:
-    assert not is_giving_up_vote(made.view, 2), why
+    assert not should_drop_vote_on_stop(made.view, 2), why
 
 
 def test_stopping_node_keeps_its_vote_if_votes_are_static() -> None:
     two = voting(2, stopping=(2,))
     two.put(keys.SPEC_QUORUM, QuorumSpec(dynamic_votes=False))
-    assert not is_giving_up_vote(two.view, 2)
+    assert not should_drop_vote_on_stop(two.view, 2)
 
 
 def test_two_stopping_nodes_do_not_leave_the_store_to_their_witness_host() -> None:
@@ -74,4 +74,4 @@ def test_two_stopping_nodes_do_not_leave_the_store_to_their_witness_host() -> No
     )
     assert two.view.voters_up() == {2, QUORUM_RESOURCE_VOTER_ID}
 
-    assert not any(is_giving_up_vote(two.view, node) for node in (1, 2))
+    assert not any(should_drop_vote_on_stop(two.view, node) for node in (1, 2))

@@ -23,8 +23,8 @@ from quorate.core.quorum.votes import (
     VoteWait,
     failure_tolerance,
     has_majority,
+    is_configured_to_vote,
     may_become_voter,
-    may_vote,
     next_vote_step,
     removable_voters,
 )
@@ -162,7 +162,7 @@ class Store:
     def nodes_join(self) -> None:
         """Give a vote to each node that may vote and has none, one after the other, as `node.etcd.member` does."""
         for node, vote in self.picture.nodes.items():
-            wants = not vote.votes and vote.up and may_vote(node, self.picture)
+            wants = not vote.votes and vote.up and is_configured_to_vote(node, self.picture)
             if wants and has_majority(self.voters, self.up):
                 if all(member.voter != node for member in self.picture.members):
                     self.next_id += 1
@@ -322,7 +322,7 @@ def test_node_with_weight_0_has_no_vote_and_its_loss_costs_no_majority() -> None
     store.node(4, weight=0)
     store.settle()
     assert store.voters == {1, 2, 3}
-    assert not may_vote(4, store.picture)
+    assert not is_configured_to_vote(4, store.picture)
     for node in (3, 4):
         store.node(node, up=False)
     assert has_majority(store.voters, store.up), "two of three; with the vote of node 4 it would be two of four"
@@ -408,7 +408,7 @@ def test_changes_of_votes_never_cost_the_majority_whatever_happens(seed: int) ->
         store.settle()
         store.nodes_join()
     if has_majority(store.voters, store.up):
-        wanted = {node for node in store.picture.nodes if may_vote(node, store.picture)}
+        wanted = {node for node in store.picture.nodes if is_configured_to_vote(node, store.picture)}
         if store.picture.model != "node_majority":
             wanted.add(QUORUM_RESOURCE_VOTER_ID)
         assert store.voters == wanted

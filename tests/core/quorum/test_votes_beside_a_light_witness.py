@@ -9,8 +9,8 @@ from quorate.core.quorum.votes import (
     StoreMember,
     VoteState,
     VoteWait,
+    is_configured_to_vote,
     may_become_voter,
-    may_vote,
     next_vote_step,
 )
 from quorate.model.base import replace
@@ -39,7 +39,7 @@ def test_no_vote_is_removed_while_the_record_of_the_light_witness_is_open() -> N
 def test_only_two_nodes_vote_beside_a_light_witness() -> None:
     nodes = {n: NodeVote(votes=n in {2, 3}, pending=False) for n in (1, 2, 3)}
     picture = VoteState(model="light_witness", nodes=nodes, members=(), storage=True)
-    assert [n for n in nodes if may_vote(n, picture)] == [2, 3], "whoever votes already stays"
+    assert [n for n in nodes if is_configured_to_vote(n, picture)] == [2, 3], "whoever votes already stays"
     learner = StoreMember(11, 1, learner=True)
     assert next_vote_step(replace(picture, members=(*_voting(2, 3), learner), record_open="open")) == RemoveMember(
         11, 1
@@ -50,7 +50,7 @@ def places_beside_a_light_witness(*able: NodeVote) -> list[int]:
     """Return which of the nodes 1, 2 … may vote beside a light witness."""
     nodes = dict(enumerate(able, start=1))
     picture = VoteState(model="light_witness", nodes=nodes, members=(), storage=True)
-    return [n for n in nodes if may_vote(n, picture)]
+    return [n for n in nodes if is_configured_to_vote(n, picture)]
 
 
 def test_node_that_is_up_gets_the_second_vote_beside_a_light_witness() -> None:
@@ -75,7 +75,7 @@ def test_node_cannot_become_a_third_voter_beside_a_light_witness() -> None:
     leaving = NodeVote(votes=False, pending=True, weight=0)
     nodes = {1: NodeVote(votes=True, pending=False), 2: leaving, 3: NodeVote(votes=False, pending=False)}
     picture = VoteState(model="light_witness", nodes=nodes, members=_voting(1, 2), storage=True, record_open="open")
-    assert may_vote(3, picture)
+    assert is_configured_to_vote(3, picture)
     assert not may_become_voter(3, picture)
     learner = StoreMember(13, 3, learner=True)
     assert not may_become_voter(3, replace(picture, members=(*_voting(1, 2), learner)))

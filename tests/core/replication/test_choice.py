@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.core.replication.durability import DurabilityPolicy
 from quorate.core.replication.primary_election import (
     MissingPositionReports,
-    missing_reports,
+    missing_position_reports,
     most_advanced_node,
     reported_positions,
     with_new_primary,
@@ -41,7 +41,7 @@ def test_survivors_with_equal_reports_before_the_end_are_asked_again() -> None:
         C: ReplicaStatus(incarnation="c", number=4, data="data", position=at(3, 100), complete=True),
     }
     durability = record(any_one_of(A, B, C))
-    assert missing_reports(durability, reported_positions(statuses, durability, 5)) == (
+    assert missing_position_reports(durability, reported_positions(statuses, durability, 5)) == (
         MissingPositionReports(primary=A, nodes=(C,), needed=1),
     )
     statuses[C] = ReplicaStatus(incarnation="c", number=5, data="data", position=at(3, 100), complete=True)
@@ -50,21 +50,23 @@ def test_survivors_with_equal_reports_before_the_end_are_asked_again() -> None:
 
 def test_one_healthy_replica_is_not_enough_if_the_others_may_have_more() -> None:
     """A and B lose power together. Only C responds."""
-    assert missing_reports(record(any_one_of(A, B, C)), {C: at(3, 100)})
+    assert missing_position_reports(record(any_one_of(A, B, C)), {C: at(3, 100)})
 
 
 def test_response_must_be_enough_for_every_record() -> None:
     """B was promoted with changes that only it has, and went on with C, which had not caught up. B dies."""
     promoted = with_new_primary(record(any_one_of(A, B, C)), B, {B: at(3, 150), C: at(3, 100)}, DurabilityPolicy())
     assert promoted.durability == (any_one_of(A, B, C), any_one_of(B, C))
-    assert missing_reports(promoted, {C: at(3, 120)}) == (MissingPositionReports(primary=A, nodes=(B,), needed=1),)
-    assert not missing_reports(promoted, {A: at(3, 150), C: at(3, 120)})
+    assert missing_position_reports(promoted, {C: at(3, 120)}) == (
+        MissingPositionReports(primary=A, nodes=(B,), needed=1),
+    )
+    assert not missing_position_reports(promoted, {A: at(3, 150), C: at(3, 120)})
 
 
 def test_primary_that_went_on_alone_is_needed() -> None:
     alone = record(any_one_of(A, B), any_one_of(A))
-    assert missing_reports(alone, {B: at(3, 100)}) == (MissingPositionReports(primary=A, nodes=(), needed=0),)
-    assert not missing_reports(alone, {A: at(3, 90)})
+    assert missing_position_reports(alone, {B: at(3, 100)}) == (MissingPositionReports(primary=A, nodes=(), needed=0),)
+    assert not missing_position_reports(alone, {A: at(3, 90)})
 
 
 def test_longer_history_of_a_previous_primary_is_not_newer() -> None:

@@ -13,7 +13,7 @@ from pages.unsupported_properties import UNSUPPORTED
 
 from quorate.model.common_properties import PROPERTY_SCHEMAS
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, format_property_value
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/reference/properties.md"
 
@@ -85,7 +85,7 @@ def _range(definition: PropertyDefinition) -> str:
 
 
 def _number(value: float) -> str:
-    return "all-ones" if value == NEVER_MS else f"{value:.0f}"
+    return "all-ones" if value == UINT32_MAX else f"{value:.0f}"
 
 
 def _default(definition: PropertyDefinition) -> str:

@@ -18,7 +18,7 @@ from quorate.files.key_names import HEARTBEAT_KEY_BYTES
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.resource_host.facilities.derived_ca import DerivedCa
-from quorate.resources.redis.access import CLUSTER_USER
+from quorate.resources.redis.access import QUORATE_ACL_USER
 from quorate.resources.redis.manifest import MANIFEST
 from quorate.resources.redis.resource import Redis
 from quorate.sdk.memory import MemoryContext, World
@@ -72,7 +72,7 @@ async def ask(node: int, *command: str, password: str = SECRETS["password"], por
 async def administer(replica: Redis, *command: str) -> str:
     """Return the response to an administrator of the node, who can read the password of the cluster's user."""
     password = Path(replica._server.files.password_file).read_text()  # noqa: ASYNC240 - it is in memory
-    return await ask(int(replica.context.node[1:]), "--user", CLUSTER_USER, *command, password=password)
+    return await ask(int(replica.context.node[1:]), "--user", QUORATE_ACL_USER, *command, password=password)
 
 
 async def promote(replica: Redis, generation: int) -> None:

@@ -23,7 +23,7 @@ from quorate.core.quorum.light_witness import (
     ReplaceWitnessRecord,
     TieBreakInputs,
     WitnessWait,
-    light_witness_step,
+    next_tie_break_step,
 )
 from quorate.model.base import LocalValue, MutableState, replace
 from quorate.model.quorum.light_witness import (
@@ -376,7 +376,7 @@ class TwoAndWitness:
         believes = self.broken is Broken.FORGET_APPLIED
         vanished = self.broken is Broken.OPEN_ANEW and record is None
         owned = record is not None and record.holder == one.number and self.broken is Broken.PLAY_WITHOUT_SWAP
-        step = light_witness_step(
+        step = next_tie_break_step(
             TieBreakInputs(
                 node=one.number,
                 record=record,

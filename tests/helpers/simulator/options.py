@@ -10,7 +10,7 @@ from typing import Literal
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.timings import DEFAULT_TIMINGS, HeartbeatTiming, LeaseTimes, Timings
-from quorate.core.quorum.member_rollback import RESPONSE_TIMEOUT_S
+from quorate.core.quorum.member_rollback import ROLLBACK_QUERY_TIMEOUT_S
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.model.base import LocalValue
 from quorate.model.cluster.nodes import ProfileName
@@ -172,7 +172,7 @@ class Options(LocalValue):
     @property
     def recovery_timeout_s(self) -> float:
         """The time in seconds after the last fault within which all groups that can be online must be online."""
-        return 1.5 * self.service_start_s + recovery_bound_s(self.slowest) + RESPONSE_TIMEOUT_S + ROOM_S
+        return 1.5 * self.service_start_s + recovery_bound_s(self.slowest) + ROLLBACK_QUERY_TIMEOUT_S + ROOM_S
 
     @property
     def slowest(self) -> Timings:

@@ -19,7 +19,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
 from quorate.model.base import encode
 from quorate.node.etcd.member import archived_etcd_data_dirs
-from quorate.node.etcd.rollback_guard import MemberBlockReason, blocked_member_file, load_log_positions
+from quorate.node.etcd.rollback_guard import MemberBlockReason, load_log_positions, member_block_marker_path
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
 
@@ -107,7 +107,7 @@ def test_quorum_is_forced_if_both_the_older_and_the_newer_member_are_kept_down(t
         lab.power_off(2)
         shutil.rmtree(data_of(lab, 1))
         shutil.move(copy, data_of(lab, 1))
-        blocked_member_file(data_of(lab, 2)).write_bytes(encode(MemberBlockReason(ahead_of=(1,))))
+        member_block_marker_path(data_of(lab, 2)).write_bytes(encode(MemberBlockReason(ahead_of=(1,))))
         start(lab, 2, 1, 3)
         until_status_says(lab, 1, "its disk is older")
         force_as_told(lab, asked=1, on=2)

@@ -20,7 +20,7 @@ from quorate.node.daemon.main import Daemon
 from quorate.node.keys.certificate_renewal import CA_EXPIRY_WARNING_DAYS
 from quorate.node.log import log
 from quorate.node.setup.create import SetupOptions, create_cluster
-from quorate.wire.sentinel_channel import QUORUM_STORAGE_PROCESS
+from quorate.wire.sentinel_channel import STORAGE_PROCESS_NAME
 
 TIMEOUT_S = 60.0
 
@@ -42,7 +42,7 @@ async def test_daemon_empties_every_log_of_the_node_that_is_too_long(
     service = create_service(tmp_path)
     logs = [
         service.context.file_paths.log / f"{name}.log"
-        for name in ("service", "etcd", "host-shared", QUORUM_STORAGE_PROCESS)
+        for name in ("service", "etcd", "host-shared", STORAGE_PROCESS_NAME)
     ]
     logs[0].parent.mkdir(parents=True)
     for path in logs:

@@ -14,7 +14,7 @@ from quorate.model.base import encode
 from quorate.model.quorum.etcd_versions import EtcdVersions
 from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
 from quorate.node.config.settings import Settings
-from quorate.node.etcd.release_check import check_etcd, check_version, parse_version
+from quorate.node.etcd.release_check import check_etcd, etcd_version_problem, parse_version
 from quorate.node.setup.create import SetupOptions, create_cluster
 from quorate.runtime.command_lines import python_module_argv
 from quorate.wire.join_token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken, encode_token
@@ -154,7 +154,7 @@ def test_only_releases_of_etcd_that_are_known_to_be_safe_are_accepted(
     release: str, monkeypatch: pytest.MonkeyPatch, *, accepted: bool
 ) -> None:
     monkeypatch.delenv("QUORATE_ALLOW_UNTESTED_ETCD", raising=False)
-    problem = check_version(parse_version(f"etcd Version: {release}\nGit SHA: abc\nGo Version: go1.19.8\n"))
+    problem = etcd_version_problem(parse_version(f"etcd Version: {release}\nGit SHA: abc\nGo Version: go1.19.8\n"))
     assert (not problem) == accepted
     assert accepted or release.partition("+")[0] in problem
 

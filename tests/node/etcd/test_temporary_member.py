@@ -9,7 +9,7 @@ import pytest
 
 from quorate.adapters.etcd.messages import Member
 from quorate.adapters.etcd.peers import PeerUnreachable
-from quorate.node.etcd.temporary_member import peer_list, wait_for_stable_members
+from quorate.node.etcd.temporary_member import initial_cluster_peers, wait_for_stable_members
 
 ONE = Member(id=1, name="node-1", peerURLs=("https://10.0.0.1:2380",))
 TWO = Member(id=2, name="node-2", peerURLs=("https://10.0.0.2:2380",))
@@ -48,4 +48,4 @@ async def test_member_list_is_not_used_while_a_needed_member_is_missing() -> Non
 
 
 def test_member_without_a_name_is_listed_as_the_quorum_resource() -> None:
-    assert peer_list((ONE, QUORUM)) == (("node-1", "10.0.0.1:2380"), ("quorum", "10.0.0.1:2382"))
+    assert initial_cluster_peers((ONE, QUORUM)) == (("node-1", "10.0.0.1:2380"), ("quorum", "10.0.0.1:2382"))

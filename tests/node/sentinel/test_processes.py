@@ -17,7 +17,7 @@ from quorate.adapters.process.proc import process_state
 from quorate.node.sentinel.processes import (
     BACKOFF_RESET_AFTER_S,
     BLOCKED_START_POLL_INTERVAL_S,
-    HANG_TIMEOUT_S,
+    CHILD_HANG_TIMEOUT_S,
     MAX_BACKOFF_S,
     MIN_BACKOFF_S,
     ChildProcess,
@@ -257,7 +257,7 @@ def test_child_process_that_is_suspended_for_too_long_is_reported(family: Family
     os.kill(pid, signal.SIGSTOP)
     wait_until(lambda: process_state(pid) == "T")
     assert family.children.find_hung(101.0) == []
-    assert family.children.find_hung(101.0 + HANG_TIMEOUT_S) == ["host-shared"]
+    assert family.children.find_hung(101.0 + CHILD_HANG_TIMEOUT_S) == ["host-shared"]
     os.kill(pid, signal.SIGCONT)
     wait_until(lambda: process_state(pid) != "T")
     assert family.children.find_hung(200.0) == []
@@ -274,4 +274,4 @@ def test_child_process_that_does_not_end_on_request_is_reported(family: Family, 
     assert family.children.find_hung(100.0) == []
     family.children.stop("host-own-1")
     assert family.children.find_hung(101.0) == []
-    assert family.children.find_hung(101.0 + HANG_TIMEOUT_S) == ["host-own-1"]
+    assert family.children.find_hung(101.0 + CHILD_HANG_TIMEOUT_S) == ["host-own-1"]

@@ -15,7 +15,7 @@ from quorate.model.quorum.store_member import NearlyFullDisk
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.node.tasks.disk_space import (
-    SUFFICIENT_FREE_DATA_BYTES,
+    DATA_DISK_ENOUGH_FREE_BYTES,
     DiskSpaceTask,
     data_directories,
     find_nearly_full_disks,
@@ -85,7 +85,7 @@ async def test_disk_that_hangs_gets_one_request_and_hides_no_other_disk(disk: Pa
     task = DiskSpaceTask(GivenContext(), InstalledTypes)
     try:
         found = [
-            await task._check_directories((one,), "db", SUFFICIENT_FREE_DATA_BYTES)
+            await task._check_directories((one,), "db", DATA_DISK_ENOUGH_FREE_BYTES)
             for one in (Hanging("/a"), Hanging("/a"), disk)
         ]
     finally:

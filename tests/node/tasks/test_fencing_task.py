@@ -15,7 +15,7 @@ from in_memory.task_context import GivenContext, logged
 
 from quorate.adapters.encryption import Keyring, generate_key
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.authority.step_context import attestation_of
+from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.authority.timings import DEFAULT_TIMINGS
 from quorate.core.fencing.targets import FenceTarget, fence_levels, fence_targets, fencing_delay_s
 from quorate.core.view.cluster_view import ClusterView
@@ -118,7 +118,7 @@ async def world(*devices: FenceDevice) -> AsyncIterator[World]:
 async def test_successful_fencing_is_recorded_in_the_suspicion_and_in_the_history() -> None:
     async with world(device("ipmi")) as made:
         assert await made.fence()
-        said = attestation_of(made.view.authority.members[3].record)
+        said = power_off_attestation_of(made.view.authority.members[3].record)
         assert said is not None
         assert (said.kind, said.by) == ("fenced", "ipmi")
         assert [(a.device, a.action, a.succeeded, a.by) for a in made.history.attempts] == [("ipmi", "off", True, 1)]
@@ -131,7 +131,7 @@ async def test_fencing_proof_is_written_after_repeated_failures_of_the_store() -
         client = made.store.client("keeper")
         client.inject(None, Fault.UNAVAILABLE, *[Fault.NEVER_EXECUTED] * 9)  # None: the read before the call succeeds
         assert await made.fence(client)
-        assert attestation_of(made.view.authority.members[3].record) is not None
+        assert power_off_attestation_of(made.view.authority.members[3].record) is not None
 
 
 async def test_fence_agent_gets_its_secret_and_the_history_names_an_unreadable_one() -> None:
@@ -152,7 +152,7 @@ async def test_next_fencing_level_is_tried_if_one_device_of_a_level_fails() -> N
             ("feed b", False), ("feed a", True), ("storage", True),
         ]  # fmt: skip
         assert {c["action"] for c in made.agents.calls} == {"off"}, "two feeds are never cycled one after the other"
-        said = attestation_of(made.view.authority.members[3].record)
+        said = power_off_attestation_of(made.view.authority.members[3].record)
         assert said is not None
         assert said.by == "storage"
 
@@ -164,7 +164,7 @@ async def test_fencing_is_retried_and_no_proof_is_written_if_every_call_fails(
         made.agents.answers = [BAD, FenceAgentResult(None, "it took longer"), BAD]
         assert not await made.fence()
         assert [a.detail for a in made.history.attempts] == ["no answer", "it took longer", "no answer"]
-        assert attestation_of(made.view.authority.members[3].record) is None
+        assert power_off_attestation_of(made.view.authority.members[3].record) is None
         assert "the cluster waits until its lease has expired" in logged(capsys)[-1]
 
 
@@ -188,7 +188,7 @@ async def test_node_that_clears_the_suspicion_during_the_call_is_not_recorded_as
         made.agents.call = slow  # type: ignore[method-assign]
         await keeper.fence(FenceTarget(3, "3.a", SUSPICION.id))
         await made.look()
-        assert attestation_of(made.view.authority.members[3].record) is None
+        assert power_off_attestation_of(made.view.authority.members[3].record) is None
 
 
 async def test_node_is_fenced_by_the_author_of_the_suspicion_or_by_the_coordinator() -> None:

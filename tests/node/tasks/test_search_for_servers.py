@@ -23,8 +23,8 @@ from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.replication import AuthoritativeDataChoice, ReplicationRecord
 from quorate.node.tasks.unmanaged_servers import (
-    JOIN_TIMEOUT_S,
-    STOP_GRACE_PERIOD_S,
+    CLUSTER_JOIN_GRACE_PERIOD_S,
+    SERVER_STOP_GRACE_PERIOD_S,
     STOPPED_SERVER_REPORT_TTL_S,
     UnmanagedServerTask,
 )
@@ -72,11 +72,11 @@ async def until(condition: Callable[[], object]) -> None:
 async def test_server_that_ignores_the_request_is_killed_and_shown_for_a_time(node: Node) -> None:
     with lookalike("postgres", node.data, script="trap '' INT") as server:
         assert await node.search(0) == []
-        assert await node.search(0, STOP_GRACE_PERIOD_S - 1) == ["unmanaged_server_runs"]
+        assert await node.search(0, SERVER_STOP_GRACE_PERIOD_S - 1) == ["unmanaged_server_runs"]
         assert lives(server.pid)
-        assert await node.search(STOP_GRACE_PERIOD_S, STOP_GRACE_PERIOD_S) == ["unmanaged_server_stopped"]
+        assert await node.search(SERVER_STOP_GRACE_PERIOD_S, SERVER_STOP_GRACE_PERIOD_S) == ["unmanaged_server_stopped"]
         assert not lives(server.pid)
-    assert await node.search(STOP_GRACE_PERIOD_S + STOPPED_SERVER_REPORT_TTL_S) == []
+    assert await node.search(SERVER_STOP_GRACE_PERIOD_S + STOPPED_SERVER_REPORT_TTL_S) == []
 
 
 @pytest.mark.parametrize("why", ["maintenance", "stopped", "new", "adoption", "other database"])
@@ -93,17 +93,17 @@ async def test_server_is_only_reported_while_a_person_may_need_it(node: Node, wh
         }[why]
         node.cluster.put(f"{keys.REPLICATION}db", ReplicationRecord(data=data, adoption=adoption))
     with lookalike("postgres", node.data) as server:
-        assert await node.search(0, 0, STOP_GRACE_PERIOD_S) == ["unmanaged_server_runs"]
+        assert await node.search(0, 0, SERVER_STOP_GRACE_PERIOD_S) == ["unmanaged_server_runs"]
         assert lives(server.pid)
         assert node.task.report.running["db"].command == f"kill -INT {server.pid}"
         assert node.task.problems()[0].severity.value == ("warning" if why in {"maintenance", "stopped"} else "error")
-    assert await node.search(STOP_GRACE_PERIOD_S) == []
+    assert await node.search(SERVER_STOP_GRACE_PERIOD_S) == []
 
 
 async def test_server_of_the_cluster_is_left_alone(node: Node) -> None:
     node.task = UnmanagedServerTask(node.context, os.getpid())
     with lookalike("postgres", node.data) as server:
-        assert await node.search(0, 0, STOP_GRACE_PERIOD_S) == []
+        assert await node.search(0, 0, SERVER_STOP_GRACE_PERIOD_S) == []
         assert lives(server.pid)
 
 
@@ -113,7 +113,7 @@ async def test_name_arguments_and_pid_file_make_no_server(node: Node, tmp_path: 
         lookalike("postgres", tmp_path, "-D", str(node.data)) as elsewhere,
     ):
         (node.data / "postmaster.pid").write_text(f"{elsewhere.pid}\n{node.data}\n")
-        assert await node.search(0, 0, STOP_GRACE_PERIOD_S) == []
+        assert await node.search(0, 0, SERVER_STOP_GRACE_PERIOD_S) == []
         assert lives(named.pid)
         assert lives(elsewhere.pid)
 
@@ -121,7 +121,7 @@ async def test_name_arguments_and_pid_file_make_no_server(node: Node, tmp_path: 
 @pytest.mark.root
 async def test_another_user_cannot_imitate_the_server(node: Node) -> None:
     with lookalike("postgres", node.data, user=65_534) as imitation:
-        assert await node.search(0, 0, STOP_GRACE_PERIOD_S) == []
+        assert await node.search(0, 0, SERVER_STOP_GRACE_PERIOD_S) == []
         assert lives(imitation.pid)
 
 
@@ -131,7 +131,7 @@ async def test_redis_of_root_is_stopped_although_the_resource_has_another_user(n
     (node.data / REDIS_DATASET_ID_FILE).write_text("7")
     node.cluster.resource("db", type="redis", stored_properties={"data_directory": str(node.data), "user": "nobody"})
     with lookalike("redis-server", node.data) as server:
-        await node.search(0, 0, STOP_GRACE_PERIOD_S)
+        await node.search(0, 0, SERVER_STOP_GRACE_PERIOD_S)
         assert not lives(server.pid)
 
 
@@ -143,8 +143,8 @@ async def test_node_that_boots_without_the_store_still_stops_the_server(node: No
             saving = tasks.create_task(node.task.save())
             await until(node.context.file_paths.watched_servers.exists)
             await booted.load()
-            for since_s in (0, 0, STOP_GRACE_PERIOD_S):  # the list may be older than a maintenance
-                await booted.step(since_s - JOIN_TIMEOUT_S)
+            for since_s in (0, 0, SERVER_STOP_GRACE_PERIOD_S):  # the list may be older than a maintenance
+                await booted.step(since_s - CLUSTER_JOIN_GRACE_PERIOD_S)
             assert booted.report.running
             assert lives(server.pid)
             running = tasks.create_task(booted.run())
@@ -188,5 +188,5 @@ async def test_node_withdraws_its_confirmation_if_it_cannot_search(node: Node, m
 async def test_scratch_copy_beside_the_data_is_left_alone(node: Node) -> None:
     (scratch := node.data.with_name("data.restored-a")).mkdir()
     with lookalike("postgres", scratch) as server:
-        assert await node.search(0, 0, STOP_GRACE_PERIOD_S) == []
+        assert await node.search(0, 0, SERVER_STOP_GRACE_PERIOD_S) == []
         assert lives(server.pid)

@@ -23,7 +23,7 @@ from quorate.api.listeners.server import ApiServer
 from quorate.api.listeners.unauthenticated import MAX_UNAUTHENTICATED_PER_SOURCE
 from quorate.certificates import parse_certificate
 from quorate.control.cluster.users import EXPIRY_WARNING_DAYS
-from quorate.core.quorum.member_rollback import RESPONSE_TIMEOUT_S, DelayMemberStart, LogRollback
+from quorate.core.quorum.member_rollback import ROLLBACK_QUERY_TIMEOUT_S, DelayMemberStart, LogRollback
 from quorate.files import key_names
 from quorate.files.log_rotation import MAX_LOG_BYTES
 from quorate.model import keys
@@ -246,7 +246,7 @@ async def test_member_of_a_witness_host_does_not_start_if_a_node_has_seen_newer_
         assert await age.may_start(older, (running,), 0.0) == LogRollback((1,))
         assert await age.may_start(newer, (running,), 0.0) == "start"
         assert await age.may_start(newer, (running, witnessed(2)), 0.0) == DelayMemberStart(), "node 2 may know more"
-        assert await age.may_start(newer, (running, witnessed(2)), RESPONSE_TIMEOUT_S) == "start"
+        assert await age.may_start(newer, (running, witnessed(2)), ROLLBACK_QUERY_TIMEOUT_S) == "start"
         assert not await age.report(older, (running,), has_leader=False), (
             "the machine was set back while the member ran"
         )

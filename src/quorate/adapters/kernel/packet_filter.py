@@ -139,12 +139,15 @@ class AddressGuard(_FilterTable):
         May raise AddressGuardMissing, AddressGuardRefused.
         """
         self._commit(
-            [rules.build_add_ip_message(self._table, family, address) for family in rules.nft_families_of(address)]
+            [
+                rules.build_add_ip_message(self._table, family, address)
+                for family in rules.nft_families_for_address(address)
+            ]
         )
 
     def unprotect(self, address: str) -> None:
         """Stop filtering a virtual IP. Idempotent. The caller must first remove the IP from its interface."""
-        for family in rules.nft_families_of(address):
+        for family in rules.nft_families_for_address(address):
             self._try_commit([rules.build_remove_ip_message(self._table, family, address)])
 
     def list_protected(self) -> tuple[str, ...]:

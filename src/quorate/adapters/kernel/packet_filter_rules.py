@@ -86,7 +86,7 @@ def build_batch(entries: Iterable[BatchMessage], sequence: int = 1) -> bytes:
     return b"".join(parts)
 
 
-def nft_families_of(address: str) -> tuple[int, ...]:
+def nft_families_for_address(address: str) -> tuple[int, ...]:
     """Return the nftables families that carry an address: `ip` and `arp` for IPv4, `ip6` for IPv6."""
     return (NFPROTO_IPV6,) if ":" in address else IPV4_FAMILIES
 

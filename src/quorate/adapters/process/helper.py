@@ -25,7 +25,7 @@ from typing import Final, assert_never
 
 from quorate.adapters.process import syscalls
 from quorate.adapters.process.account import Account
-from quorate.adapters.process.init_process import fork_init_process, namespace_flags
+from quorate.adapters.process.init_process import fork_init_process, sandbox_clone_flags
 from quorate.adapters.process.output import RATE_LIMIT_PERIOD_S, OutputWriter
 from quorate.adapters.process.program_start import (
     SandboxNamespaces,
@@ -47,15 +47,15 @@ from quorate.adapters.process.requests import (
     decode,
     read_secrets_memfd,
 )
-from quorate.files.cgroups import kill_processes_in
+from quorate.files.cgroups import kill_cgroup_processes
 from quorate.files.lab_isolation import has_weak_isolation
-from quorate.files.mounts import mounts_are_shared
+from quorate.files.mounts import is_root_mount_shared
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.lease_page import LeaseReader
 
 LEASE_CHECK_INTERVAL_S: Final = 1.0
-LEASE_KILL_DELAY_S: Final = 0.01
+LEASE_EXPIRY_KILL_DELAY_S: Final = 0.01
 """Extra seconds before the helper kills programs after lease expiry, so that the resource host acts first."""
 KILL_RETRY_INTERVAL_S: Final = 0.2
 """Seconds between attempts to kill the sandboxes after the lease has expired."""
@@ -93,7 +93,7 @@ class _Helper:
     def __init__(self, control: socket.socket, lease: LeaseReader | None) -> None:
         self._control = control
         self._lease = lease
-        kinds = namespace_flags() | (syscalls.CLONE_NEWNS if mounts_are_shared() else 0)
+        kinds = sandbox_clone_flags() | (syscalls.CLONE_NEWNS if is_root_mount_shared() else 0)
         self._is_weak = has_weak_isolation(quorate_environment())
         self._namespaces = SandboxNamespaces(
             0 if self._is_weak else kinds, os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
@@ -130,12 +130,12 @@ class _Helper:
             return RATE_LIMIT_PERIOD_S
         now_s = boot_time_s()  # before the lease, because this process can be frozen in between
         lease = self._lease.read()
-        left_s = lease.lease_until_s + lease.end_limit_s + LEASE_KILL_DELAY_S - now_s
+        left_s = lease.lease_until_s + lease.end_limit_s + LEASE_EXPIRY_KILL_DELAY_S - now_s
         if left_s > 0:
             return min(left_s, LEASE_CHECK_INTERVAL_S)
         for directory in self._cgroups.values():
             with contextlib.suppress(OSError):
-                kill_processes_in(directory)
+                kill_cgroup_processes(directory)
         for handle in self._sandboxes.values():
             with contextlib.suppress(ProcessLookupError):
                 signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - a sandbox
@@ -209,5 +209,5 @@ class _Helper:
         os.close(handle)
         if (directory := self._cgroups.pop(handle, None)) is not None:
             with contextlib.suppress(OSError):  # the host does this, too, unless it is stopped
-                kill_processes_in(directory)
+                kill_cgroup_processes(directory)
         self._sandboxes = {pid: other for pid, other in self._sandboxes.items() if other != handle}

@@ -36,7 +36,7 @@ def wait_for_exit(handle: int) -> bool:
     return bool(poll.poll(PROCESS_EXIT_TIMEOUT_S * 1000))
 
 
-class ProcessHelper:
+class ForkServerClient:
     """A client of the fork server that starts programs. The client restarts the server whenever the server exits.
 
     Create the client in the main thread: the kernel kills the server when the thread that spawned it exits.

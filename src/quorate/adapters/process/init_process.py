@@ -33,7 +33,7 @@ while (sysread(STDIN, $_, 1)) {{
 left. Exit on EOF, which means that the resource host has exited."""
 
 
-def namespace_flags() -> int:
+def sandbox_clone_flags() -> int:
     """Return the clone flags for a sandbox's PID namespace: CLONE_NEWPID, plus CLONE_NEWUSER if not root."""
     return syscalls.CLONE_NEWPID | (0 if os.geteuid() == 0 else syscalls.CLONE_NEWUSER)
 

@@ -17,7 +17,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.helper_client import ProcessHelper
+from quorate.adapters.process.helper_client import ForkServerClient
 from quorate.adapters.process.machine_sandbox import open_machine_sandbox
 from quorate.adapters.process.pipes import LineBuffer, PipeReader
 from quorate.adapters.process.requests import (
@@ -170,8 +170,8 @@ class Launcher:
         """Interchangeable pre-created sandboxes, by the resource that may need one soon."""
         self._outputs: dict[str, set[_ProgramOutput]] = {"": set()}
         """Program outputs, by the directory of their log file. The key "" means the cluster log."""
-        self._log_helpers: dict[str, ProcessHelper] = {}
-        self._helper = ProcessHelper(lease, self._hand_over)
+        self._log_helpers: dict[str, ForkServerClient] = {}
+        self._helper = ForkServerClient(lease, self._hand_over)
 
     def _hand_over(self) -> None:
         for sandbox in self._sandboxes:
@@ -311,12 +311,12 @@ class Launcher:
         output.send_to(helper)
         return output
 
-    def _start_log_helper(self, directory: str) -> ProcessHelper:
+    def _start_log_helper(self, directory: str) -> ForkServerClient:
         def hand_over() -> None:
             for output in self._outputs[directory]:
                 output.send_to(helper)
 
-        helper = self._log_helpers[directory] = ProcessHelper(None, hand_over)
+        helper = self._log_helpers[directory] = ForkServerClient(None, hand_over)
         return helper
 
     def _forget_output(self, directory: str, output: _ProgramOutput) -> None:
@@ -380,7 +380,7 @@ class _ProgramOutput:
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         """Done when the whole output has reached its log, or after `close`."""
 
-    def send_to(self, helper: ProcessHelper) -> None:
+    def send_to(self, helper: ForkServerClient) -> None:
         """Pass the program's output pipe to `helper`, which reads it from now on."""
         if self.ended.done():
             return

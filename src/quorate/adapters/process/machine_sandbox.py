@@ -23,25 +23,25 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.helper_client import PROCESS_EXIT_TIMEOUT_S, ProcessHelper
+from quorate.adapters.process.helper_client import PROCESS_EXIT_TIMEOUT_S, ForkServerClient
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, StartProgram
 from quorate.adapters.process.sandbox import KILL_TARGET_ALL, LaunchFailed, Sandbox, open_sandbox
 from quorate.files.cgroups import (
     RESOURCE_CGROUP_PREFIX,
     cgroup_directory_of,
+    cgroup_pids,
     destroy_cgroup,
-    kill_processes_in,
-    processes_in,
+    kill_cgroup_processes,
 )
 
 MIN_EXIT_POLL_INTERVAL_S: Final = 0.001
 MAX_EXIT_POLL_INTERVAL_S: Final = 0.1
 
 
-class MachineSandbox(Sandbox):
+class CgroupSandbox(Sandbox):
     """A sandbox that is a cgroup instead of a PID namespace. `pid` identifies the process that guards the cgroup."""
 
-    def __init__(self, helper: ProcessHelper, pid: int, guard_input: int, directory: Path) -> None:
+    def __init__(self, helper: ForkServerClient, pid: int, guard_input: int, directory: Path) -> None:
         self._events = os.open(directory / "cgroup.events", os.O_RDONLY | os.O_CLOEXEC)
         status, status_end = os.pipe()  # the parent of each program writes its exit status here
         super().__init__(helper, pid, status_end, status)
@@ -56,7 +56,7 @@ class MachineSandbox(Sandbox):
 
     @property
     def is_empty(self) -> bool:
-        return not self._starting and not self._programs and not processes_in(self.directory)
+        return not self._starting and not self._programs and not cgroup_pids(self.directory)
 
     def contains(self, pid: int) -> bool:
         return cgroup_directory_of(pid) == self.directory
@@ -80,16 +80,16 @@ class MachineSandbox(Sandbox):
     def _handles(self) -> dict[int, int]:
         """Return a pidfd for each process of the sandbox. Safe against PID reuse."""
         handles: dict[int, int] = {}
-        for pid in set(processes_in(self.directory)):
+        for pid in set(cgroup_pids(self.directory)):
             with contextlib.suppress(OSError):
                 handles[pid] = os.pidfd_open(pid)
-        for pid in handles.keys() - processes_in(self.directory):
+        for pid in handles.keys() - cgroup_pids(self.directory):
             os.close(handles.pop(pid))
         return handles
 
     def kill(self) -> None:
         if self.running:
-            kill_processes_in(self.directory)
+            kill_cgroup_processes(self.directory)
             super().kill()
 
     def _changed(self) -> None:
@@ -126,15 +126,15 @@ class MachineSandbox(Sandbox):
         super().close()
 
 
-async def open_machine_sandbox(helper: ProcessHelper, parent: Path) -> MachineSandbox:
+async def open_machine_sandbox(helper: ForkServerClient, parent: Path) -> CgroupSandbox:
     """Create a sandbox in a new cgroup below `parent`, without a PID namespace. May raise LaunchFailed."""
     directory = parent / f"{RESOURCE_CGROUP_PREFIX}{uuid.uuid4().hex[:12]}"
 
-    def create(helper: ProcessHelper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:
+    def create(helper: ForkServerClient, pid: int, guard_input: int, guard_output: int) -> CgroupSandbox:
         os.close(guard_output)
         try:
             directory.mkdir()  # only now, because the guard removes it if the host dies
-            return MachineSandbox(helper, pid, guard_input, directory)
+            return CgroupSandbox(helper, pid, guard_input, directory)
         except OSError as problem:
             os.close(guard_input)
             os.waitpid(pid, 0)

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.process.account import Account
-from quorate.files.paths import FileLocation, UnsafePath, locate_file, open_regular
+from quorate.files.paths import FileLocation, UnsafePath, locate_file, open_regular_file
 from quorate.model.security.secret_mask import MaskedStream, SecretMask
 
 RATE_LIMIT_PERIOD_S: Final = 10.0
@@ -121,7 +121,7 @@ class OutputWriter:
                             src_dir_fd=location.directory,
                             dst_dir_fd=location.directory,
                         )
-                self._file = open_regular(
+                self._file = open_regular_file(
                     location.directory, location.name, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640
                 )
                 status = os.fstat(self._file)

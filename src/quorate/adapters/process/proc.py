@@ -27,7 +27,7 @@ def process_state(pid: int) -> str:
         return ""
 
 
-def children_of(parents: set[int]) -> list[int]:
+def list_child_pids(parents: set[int]) -> list[int]:
     """Return the PIDs of the children of `parents`, excluding PIDs that are in `parents`.
 
     The result can be incomplete if the parents fork during the call, so freeze them first.

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final, TypeVar
 
-from quorate.adapters.process.helper_client import ProcessHelper, wait_for_exit
+from quorate.adapters.process.helper_client import ForkServerClient, wait_for_exit
 from quorate.adapters.process.init_process import READY_MESSAGE, SANDBOX_EMPTY_MESSAGE
 from quorate.adapters.process.pipes import LineBuffer, PipeReader, read_until
 from quorate.adapters.process.proc import start_time_ticks
@@ -32,7 +32,7 @@ class LaunchFailed(Exception):
 class Sandbox:
     """A PID namespace that holds the processes of one resource. Create it with `open_sandbox`."""
 
-    def __init__(self, helper: ProcessHelper, pid: int, wake: int, status: int) -> None:
+    def __init__(self, helper: ForkServerClient, pid: int, wake: int, status: int) -> None:
         self.pid = pid
         """PID of the init process."""
         self.start_time_ticks = start_time_ticks(pid)
@@ -190,7 +190,7 @@ SandboxT = TypeVar("SandboxT", bound=Sandbox)
 
 
 async def open_sandbox(
-    helper: ProcessHelper, request: OpenSandbox, factory: Callable[[ProcessHelper, int, int, int], SandboxT]
+    helper: ForkServerClient, request: OpenSandbox, factory: Callable[[ForkServerClient, int, int, int], SandboxT]
 ) -> SandboxT:
     """Create a sandbox and its init process. `factory` is the sandbox class or factory. May raise LaunchFailed."""
     # On cancellation the init process may already exist. So finish the start, then kill it.
@@ -203,7 +203,7 @@ async def open_sandbox(
 
 
 async def _open(
-    helper: ProcessHelper, request: OpenSandbox, factory: Callable[[ProcessHelper, int, int, int], SandboxT]
+    helper: ForkServerClient, request: OpenSandbox, factory: Callable[[ForkServerClient, int, int, int], SandboxT]
 ) -> SandboxT:
     while True:
         wake_end, wake = os.pipe()

@@ -15,7 +15,7 @@ import sys
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.process.proc import children_of
+from quorate.adapters.process.proc import list_child_pids
 
 STARTED_MESSAGE_PREFIX: Final = "subreaper"
 """Prefix of the line that reports a subreaper's PID and start time to the resource host."""
@@ -52,7 +52,7 @@ def main() -> None:
 
 def _wait_or_kill(woken: int) -> None:
     if 0 in select.select([0, woken], [], [])[0]:
-        for child in children_of({os.getpid()}):
+        for child in list_child_pids({os.getpid()}):
             with contextlib.suppress(PermissionError):  # a setuid program; the sandbox ends only after it
                 os.kill(child, signal.SIGKILL)  # noqa: TID251 - its own child, which it has not reaped
         select.select([woken], [], [], _KILL_AGAIN_S)

@@ -12,8 +12,8 @@ import contextlib
 import os
 import signal
 
-from quorate.adapters.process.helper_client import ProcessHelper, wait_for_exit
-from quorate.adapters.process.proc import children_of, start_time_ticks
+from quorate.adapters.process.helper_client import ForkServerClient, wait_for_exit
+from quorate.adapters.process.proc import list_child_pids, start_time_ticks
 from quorate.adapters.process.sandbox import KILL_TARGET_ALL, Sandbox
 from quorate.adapters.process.subreaper import STARTED_MESSAGE_PREFIX
 from quorate.runtime.overriding import override
@@ -22,7 +22,7 @@ from quorate.runtime.overriding import override
 class SubreaperSandbox(Sandbox):
     """A sandbox without namespaces or cgroups. Subreapers kill its programs when its init process exits."""
 
-    def __init__(self, helper: ProcessHelper, pid: int, first_input: int, first_output: int) -> None:
+    def __init__(self, helper: ForkServerClient, pid: int, first_input: int, first_output: int) -> None:
         os.close(first_output)
         status, status_end = os.pipe()
         super().__init__(helper, pid, status_end, status)
@@ -56,7 +56,7 @@ class SubreaperSandbox(Sandbox):
     def _processes(self) -> set[int]:
         found: set[int] = set()
         generation = set(self._subreapers)
-        while generation := set(children_of(generation)) - found:
+        while generation := set(list_child_pids(generation)) - found:
             found |= generation
         return found
 

@@ -30,7 +30,7 @@ from quorate.ports.quorum_storage import ClaimRefused, ClaimState, RaftPosition,
 
 MOUNT_TIMEOUT_S: Final = 60.0
 """Mount timeout in seconds. It allows for a journal replay after the holder lost power."""
-RENEWALS_PER_TIMEOUT: Final = 4
+KEY_RENEWALS_PER_IO_TIMEOUT: Final = 4
 RENEWAL_COUNTER_MODULUS: Final = 1 << 16
 CLAIM_ID_MODULUS: Final = 1 << 12
 
@@ -119,7 +119,7 @@ class BlockDeviceStorage:
     def __init__(self, open_disk: Callable[[], Disk], medium: QuorumFileSystem, *, timeout_s: float) -> None:
         """`open_disk` opens the device for each operation. `timeout_s` is the I/O timeout."""
         self._open_disk = open_disk
-        self._renewal_s = timeout_s / RENEWALS_PER_TIMEOUT
+        self._renewal_s = timeout_s / KEY_RENEWALS_PER_IO_TIMEOUT
         self.medium = medium
         self.worker = StorageIoThread("quorum storage", timeout_s)
 

@@ -21,7 +21,7 @@ from typing import Final
 
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.quorum_storage.io_thread import StorageIoThread
-from quorate.files.mounts import Mount, mount_of
+from quorate.files.mounts import Mount, find_containing_mount
 from quorate.files.path_permissions import replaceable_path_problem, unsafe_symlink_problem, writable_file_problem
 from quorate.files.paths import read_head, try_fsync_directory
 from quorate.model.base import replace
@@ -39,7 +39,9 @@ _FLOCK: Final = struct.Struct("hhqqi4x")
 class DirectoryStorage:
     """Implements `QuorumStorage` in a directory."""
 
-    def __init__(self, path: Path, *, timeout_s: float, find_mount: Callable[[Path], Mount] = mount_of) -> None:
+    def __init__(
+        self, path: Path, *, timeout_s: float, find_mount: Callable[[Path], Mount] = find_containing_mount
+    ) -> None:
         """Use the directory `path`. An operation that takes longer than `timeout_s` raises StorageLost."""
         self.path = path
         self._find_mount = find_mount

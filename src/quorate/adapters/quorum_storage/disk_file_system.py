@@ -96,5 +96,5 @@ class DiskFileSystem:
 
     def _mount_points(self) -> str:
         return ", ".join(
-            str(mount.point) for mount in file_systems.mounts_of(file_systems.resolve_device_path(self._device))
+            str(mount.point) for mount in file_systems.find_mounts(file_systems.resolve_device_path(self._device))
         )

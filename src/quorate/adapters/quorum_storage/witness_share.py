@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.quorum_storage.io_thread import StorageIoThread
-from quorate.files.paths import locate_file, open_regular, read_head, try_fsync_directory
+from quorate.files.paths import locate_file, open_regular_file, read_head, try_fsync_directory
 from quorate.model.base import decode, encode
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.light_witness import MAX_WITNESS_RECORD_BYTES, LightWitnessRecord
@@ -124,7 +124,7 @@ class FileShareWitness:
 
 def _write_through(path: Path, content: bytes) -> None:
     with locate_file(str(path), follow=False) as location:
-        descriptor = open_regular(location.directory, location.name, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+        descriptor = open_regular_file(location.directory, location.name, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
     try:
         os.write(descriptor, content)
         os.fsync(descriptor)

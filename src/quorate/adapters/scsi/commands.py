@@ -87,17 +87,17 @@ class ScsiTransport(Protocol):
         ...
 
 
-def read_reservation_command() -> bytes:
+def build_read_reservation_command() -> bytes:
     """Return the command that reads the reservation (PERSISTENT RESERVE IN, READ RESERVATION)."""
     return struct.pack(">BB5xHB", _IN, _RESERVATION, PR_IN_ALLOCATION_BYTES, 0)
 
 
-def read_keys_command() -> bytes:
+def build_read_keys_command() -> bytes:
     """Return the command that reads the registered keys (PERSISTENT RESERVE IN, READ KEYS)."""
     return struct.pack(">BB5xHB", _IN, _KEYS, PR_IN_ALLOCATION_BYTES, 0)
 
 
-def reserve_out_command(
+def build_reserve_out_command(
     action: ServiceAction, key: int, new_key: int, reservation_type: ReservationType
 ) -> tuple[bytes, bytes]:
     """Return the command that changes keys or the reservation (PERSISTENT RESERVE OUT), and its parameters.

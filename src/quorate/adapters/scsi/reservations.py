@@ -29,7 +29,7 @@ class ReservationClient:
 
     def reservation(self) -> Reservation:
         """Return the device's current reservation."""
-        command = commands.read_reservation_command()
+        command = commands.build_read_reservation_command()
         response = self._try(
             lambda: self._transport.receive(command, commands.PR_IN_ALLOCATION_BYTES), "read reservation"
         )
@@ -37,7 +37,7 @@ class ReservationClient:
 
     def keys(self) -> tuple[int, ...]:
         """Return the registered reservation keys. A key appears once for each I/O path that registered it."""
-        command = commands.read_keys_command()
+        command = commands.build_read_keys_command()
         return commands.decode_keys(
             self._try(lambda: self._transport.receive(command, commands.PR_IN_ALLOCATION_BYTES), "read keys").data
         )
@@ -77,7 +77,7 @@ class ReservationClient:
         self._send(ServiceAction.PREEMPT, key, previous_key)
 
     def _send(self, action: ServiceAction, key: int, new_key: int) -> None:
-        command, parameters = commands.reserve_out_command(action, key, new_key, self._reservation_type)
+        command, parameters = commands.build_reserve_out_command(action, key, new_key, self._reservation_type)
         self._try(lambda: self._transport.send(command, parameters), humanize_identifier(action.name.lower()))
 
     def _try(self, attempt: Callable[[], ScsiResponse], what: str) -> ScsiResponse:

@@ -30,7 +30,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.names import full_name
-from quorate.ports.worker import by_reference
+from quorate.ports.worker import pass_by_reference
 from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.configuration import Configuration, ConfigurationDifference, ConfigurationRequest, ConfigurationText
@@ -155,7 +155,9 @@ async def _plan(
     """
     context = call.context
     lent = replace(
-        call.change_context(), types=by_reference(context.types), secret_keys=by_reference(context.secret_keys)
+        call.change_context(),
+        types=pass_by_reference(context.types),
+        secret_keys=pass_by_reference(context.secret_keys),
     )
     return await context.workers["plans"].run(_make_plan, freeze_context(context).view, given, content, lent)
 

@@ -140,7 +140,7 @@ async def create_resource(call: ApiCall[NewResource]) -> ChangeResponse:
     violations: Sequence[Problem] = ()
     if not call.flag("ignore_agent"):
         violations = await in_thread(
-            resource_definition.validate_with_type, types, new.name, new.type, new.properties, None, new.secrets
+            resource_definition.validate_type_properties, types, new.name, new.type, new.properties, None, new.secrets
         )
         violations = await check_systemd_unit(call, preflight_request(new), violations)
         violations = [*violations, *await check_properties(call, new.type, new.properties, None)]
@@ -161,7 +161,7 @@ async def change_resource(call: ApiCall[ResourceChange]) -> ChangeResponse:
     current = find_resource(view, call.name, [])
     if current is not None and call.body.properties and not call.flag("ignore_agent"):
         violations = await in_thread(
-            resource_definition.validate_with_type,
+            resource_definition.validate_type_properties,
             *(call.context.types, current.name, current.type, call.body.properties, current, call.body.secrets),
         )
         violations += await check_properties(call, current.type, call.body.properties, current)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from quorate.api.call import ApiCall, NoInput, changed_node_number
+from quorate.api.call import ApiCall, NoInput, target_node_number
 from quorate.control.cluster import rotate_keys as replacing_keys
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeResult
@@ -71,7 +71,7 @@ async def confirm_powered_off(call: ApiCall[ConfirmPowerOffRequest]) -> ChangeRe
     heard = frozenset(h.peer.node for h in report.heard if not h.silent) if report is not None else frozenset()
     return await call.run_change(
         lambda view, change_context: confirming.confirm_node_off(view, call.name, call.body, heard, change_context),
-        lambda view, done: wait.until_node_stopped(changed_node_number(view, done)),
+        lambda view, done: wait.until_node_stopped(target_node_number(view, done)),
     )
 
 
@@ -102,7 +102,7 @@ async def evict_node(call: ApiCall[EvictRequest]) -> ChangeResponse:
 
 
 def _until_evicted(view: ClusterView, done: ChangeResult) -> wait.WaitCondition:
-    return wait.until_node_evicted(changed_node_number(view, done))
+    return wait.until_node_evicted(target_node_number(view, done))
 
 
 async def list_node_paths(call: ApiCall[NoInput]) -> NodeHeartbeatPaths:
@@ -124,4 +124,4 @@ async def list_paths(call: ApiCall[NoInput]) -> HeartbeatPathMatrix:
             return None
 
     responses = await asyncio.gather(*(query(node) for node in path_views.running_peers(call.context)))
-    return path_views.path_matrix(call.context, [one for one in responses if one is not None])
+    return path_views.build_path_matrix(call.context, [one for one in responses if one is not None])

@@ -19,7 +19,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.resources.node_check import (
     LONG_PREFLIGHT_TIMEOUT_S,
-    NOT_RUNNING_CHECK_CODE,
+    NOT_YET_RUNNING_CHECK_CODE,
     PreflightRequest,
     PreflightResult,
 )
@@ -143,7 +143,9 @@ async def find_already_running(call: ApiCall[Any], new: ResourcePreflightRequest
             response = await run_preflight(replace(call, body=replace(new, possible_owners=())))
         except Refused:  # the change itself reports the invalid request
             return RunningProbeResult()
-        found_on.update(node for one in response.checks if one.code == NOT_RUNNING_CHECK_CODE for node in one.failed_on)
+        found_on.update(
+            node for one in response.checks if one.code == NOT_YET_RUNNING_CHECK_CODE for node in one.failed_on
+        )
         silent = tuple(node for node in response.unreachable if silent is None or node in silent)
         if not silent:
             break

@@ -24,7 +24,7 @@ from quorate.control.execution.access import ANONYMOUS_CALLER, CONSOLE_CALLER, C
 from quorate.model.base import LocalValue
 from quorate.runtime.overriding import override
 
-UNAUTHENTICATED_TIMEOUT_S: Final = 10.0
+UNAUTHENTICATED_CONN_TTL_S: Final = 10.0
 """Maximum lifetime of an unauthenticated connection, in seconds. Long enough to join, but too short to tie up many
 connections."""
 
@@ -91,7 +91,7 @@ class AuthenticatingProtocol(RequestTimeoutProtocol):
         self.app_state = {**self.app_state, "caller": caller, "closed": self._closed}
         self.caller, self.connected_s = caller, self.loop.time()
         if not caller.name and not caller.is_console:
-            self._unauthenticated_timer = self.loop.call_later(UNAUTHENTICATED_TIMEOUT_S, transport.close)
+            self._unauthenticated_timer = self.loop.call_later(UNAUTHENTICATED_CONN_TTL_S, transport.close)
         elif self.unauthenticated is not None:
             self.unauthenticated.untrack(transport.get_extra_info("socket").fileno())
             self._close_oldest_connection()

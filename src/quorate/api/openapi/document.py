@@ -22,7 +22,7 @@ from quorate.api.openapi.descriptions import (
     tag_for_path,
 )
 from quorate.api.query_parameters import QUERY_PARAMETERS
-from quorate.api.routes import EVENT_PARAMETERS, EVENTS_PATH, ROUTES, Route
+from quorate.api.routes import EVENT_QUERY_PARAMETERS, EVENTS_PATH, ROUTES, Route
 from quorate.control.execution.access import Role
 from quorate.model.base import Value
 from quorate.model.resources.properties import PropertyValue
@@ -144,7 +144,7 @@ _EVENTS: Final[Json] = {
     "summary": "Send events as they happen, as server-sent events",
     "x-role": "viewer",
     "parameters": [
-        *map(_query_parameter, EVENT_PARAMETERS),
+        *map(_query_parameter, EVENT_QUERY_PARAMETERS),
         {
             "name": "Last-Event-ID",
             "in": "header",

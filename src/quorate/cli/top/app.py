@@ -10,7 +10,7 @@ from textual.binding import Binding, BindingType
 from textual.content import Content
 from textual.widgets import Footer, Input, Static
 
-from quorate.cli.top.dialogs import ActionMenu, ChangeDialog, TextDialog, problem_lines
+from quorate.cli.top.dialogs import ActionMenu, ChangeDialog, TextDialog, format_dialog_problem
 from quorate.cli.top.feed import ClusterFeed
 from quorate.cli.top.row_list import RowList
 from quorate.cli.top.rows import STATE_ICONS, ViewScope, build_rows
@@ -267,7 +267,9 @@ class TopApp(App[None]):
         try:
             found = await self._cluster.fetch(EXPLANATION_TYPES[kind], kind, name, "explanation")
         except (CallFailed, Refused) as failure:
-            await self.push_screen(TextDialog(name, "\n".join(problem_lines(one).plain for one in failure.problems)))
+            await self.push_screen(
+                TextDialog(name, "\n".join(format_dialog_problem(one).plain for one in failure.problems))
+            )
             return
         await self.push_screen(TextDialog(f"Explanation of {kind[:-1]} {name}", "\n".join(plain_lines(to_page(found)))))
 

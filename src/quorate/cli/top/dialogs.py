@@ -39,7 +39,7 @@ def wrap_text(text: str, width: int) -> str:
     return "\n".join(found)
 
 
-def problem_lines(problem: Problem) -> Content:
+def format_dialog_problem(problem: Problem) -> Content:
     """Format an error or warning, with its remedies, for a dialog."""
     what = Content.assemble((f"{STATE_ICONS['risk'][0]} {printable_text(problem.what)}", "$warning"))
     remedies = [printable_text(problem.remedy)] if problem.remedy else []
@@ -243,13 +243,13 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
         self._preview_digest = answer.preview.digest
         parts = [Content.assemble((notice, "bold $warning"))] if notice else []
         width = min(self.app.size.width, MAX_DIALOG_COLUMNS) - DIALOG_MARGIN_COLUMNS
-        parts += [_consequences(action_effects(answer.preview), width), *map(problem_lines, answer.warnings)]
+        parts += [_consequences(action_effects(answer.preview), width), *map(format_dialog_problem, answer.warnings)]
         self.query_one("#consequences", Static).update(Content("\n").join(parts))
         self.query_one("#apply").disabled = False
 
     def _show_problems(self, problems: tuple[Problem, ...]) -> None:
         self._preview_digest = ""
-        lines = [Content.assemble(("This is not possible now:", "bold")), *map(problem_lines, problems)]
+        lines = [Content.assemble(("This is not possible now:", "bold")), *map(format_dialog_problem, problems)]
         self.query_one("#consequences", Static).update(Content("\n").join(lines))
         self.query_one("#apply").disabled = True
 

@@ -22,7 +22,7 @@ from quorate.output.cluster_summary import (
     is_online_if_desired,
     node_loss_forecasts,
 )
-from quorate.output.instances import location_text, runs_on
+from quorate.output.instances import is_group_on_node, location_text
 from quorate.schema.objects import GroupView, NodeView, ResourceView
 
 STATE_ICONS: Final = {
@@ -77,7 +77,7 @@ def build_rows(summary: ClusterSummary, scope: ViewScope, text: str) -> tuple[Ro
             (_heading("resource", "state", "type", "since", "reason"), [_resource(summary, one) for one in resources])
         ]
     elif scope.kind == "nodes":
-        found = [_groups(summary, (group for group in status.groups if runs_on(group, scope.name)))]
+        found = [_groups(summary, (group for group in status.groups if is_group_on_node(group, scope.name)))]
     else:
         nodes = [_node(summary, node) for node in sorted(status.nodes, key=lambda node: node.name)]
         found = [(_heading("node", "state", "role", "vote", "groups"), nodes), _groups(summary, status.groups)]
@@ -88,7 +88,7 @@ def build_rows(summary: ClusterSummary, scope: ViewScope, text: str) -> tuple[Ro
     return tuple(shown)
 
 
-def badge_cell(sign: Badge) -> Cell:
+def build_state_cell(sign: Badge) -> Cell:
     """Build a table cell that shows a state as an icon and a label."""
     character, style = STATE_ICONS[sign[0]]
     return Cell(f"{character} {sign[1]}", style, is_quiet=sign[0] == "on")
@@ -106,7 +106,7 @@ def _node(summary: ClusterSummary, node: NodeView) -> Row:
     )
     cells = (
         Cell(printable_text(node.name)),
-        badge_cell(sign),
+        build_state_cell(sign),
         Cell("coordinator" if node.coordinator else ""),
         Cell("yes" if node.voter else "no"),
         Cell(str(len(node.groups))),
@@ -151,7 +151,7 @@ def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: li
         note, more = Cell(next_owner), f"If {group.owner} is lost, {next_owner} takes it" if next_owner else ""
     cells = (
         Cell(printable_text(group.name)),
-        badge_cell(sign),
+        build_state_cell(sign),
         Cell(location_text(group)),
         Cell(summary.clock.when(changed_at) if changed_at else ""),
         note,
@@ -178,7 +178,7 @@ def _resource(summary: ClusterSummary, resource: ResourceView) -> Row:
     reason = resource.detail or resource.last_failure or next(flags, "")
     cells = (
         Cell(printable_text(resource.name)),
-        badge_cell(sign),
+        build_state_cell(sign),
         Cell(printable_text(resource.type)),
         Cell(summary.clock.when(resource.changed_at) if resource.changed_at else ""),
         Cell(printable_text(reason)),

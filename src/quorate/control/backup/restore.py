@@ -34,10 +34,10 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.executor import (
     ChangeOutcomeUnknown,
     TemporarilyRefused,
+    allow_corrupt_overwrite,
     commit_command,
     execute,
     execute_with_snapshot,
-    guards_for_corrupt_records,
     new_change_context,
     store_read_error,
 )
@@ -57,7 +57,7 @@ from quorate.model.base import CorruptData, encode, replace
 from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
 from quorate.model.records import Put, StoreSnapshot, unchanged_guard
-from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, is_desired_online
+from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, should_group_be_online
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreUnavailable
 from quorate.runtime.threads import in_thread
@@ -183,7 +183,7 @@ def _offline_warnings(groups: list[GroupSpec]) -> list[Problem]:
 
 
 def _was_stopped(view: ClusterView, group: str, previous: GroupIntent) -> bool:
-    return group in view.groups and is_desired_online(previous) and not is_desired_online(view.intent(group))
+    return group in view.groups and should_group_be_online(previous) and not should_group_be_online(view.intent(group))
 
 
 async def _take_offline(
@@ -269,9 +269,7 @@ async def _put(
     view, key = context.view, keys.checkpoint_key(spec.id, point.id)
     known, there = view.resources.get(spec.id), view.checkpoints.get((spec.id, point.id))
     specified = keys.SPEC_RESOURCE + spec.id
-    guards = guards_for_corrupt_records(
-        view, (unchanged_guard(specified, known), guard_desired_state(view, spec.group))
-    )
+    guards = allow_corrupt_overwrite(view, (unchanged_guard(specified, known), guard_desired_state(view, spec.group)))
     slot: Literal["a", "b"] = "b" if there is not None and there.record.slot == "a" else "a"
     for number in range(state.chunks):
         chunk = wanted.chunks[keys.checkpoint_chunk_key(spec.id, point.id, state.slot, number)]
@@ -280,7 +278,7 @@ async def _put(
             raise Refused([error("restore_unfinished", where=spec.name)])
     maximum = max(state.chunks, there.record.max_chunks if there is not None else 0)
     made = replace(state, slot=slot, begun_chunks=maximum, problem="", node=0)
-    state_guards = guards_for_corrupt_records(view, (unchanged_guard(key, there),))
+    state_guards = allow_corrupt_overwrite(view, (unchanged_guard(key, there),))
     done = await context.store.commit(
         (*guards, *state_guards), [Put(key, encode(made))], timeout_s=CHECKPOINT_WRITE_TIMEOUT_S
     )

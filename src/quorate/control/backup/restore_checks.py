@@ -24,7 +24,7 @@ from quorate.control.groups.checkpoints import checkpoint_path_problems
 from quorate.control.groups.dependencies import resource_cycle_problems
 from quorate.control.groups.group_sets import group_cycle_problems
 from quorate.control.groups.placement_warnings import time_zone_problems
-from quorate.control.groups.resource_definition import validate_resource_spec, with_type_requirements
+from quorate.control.groups.resource_definition import validate_resource_spec, with_manifest_fields
 from quorate.core.housekeeping.backup_schedule import backup_schedule_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import node_domain_names
@@ -83,7 +83,7 @@ def validate_with_custom_types(wanted: BackupContents, types: TypeCatalogue) -> 
             found.append(warning("type_not_here", where=name, type=spec.type, resource=name))
         else:
             found += _with_location_prefix(f"resource/{name}", validate_resource_spec(spec, manifest))
-            wanted.resources[spec.id] = with_type_requirements(spec, manifest)
+            wanted.resources[spec.id] = with_manifest_fields(spec, manifest)
     return found
 
 
@@ -189,7 +189,7 @@ def _resource(
     manifest = types.find(spec.type) if _is_installed(spec.type, wanted, types) else None
     found = validate_resource_spec(spec, manifest)
     if manifest is not None:
-        wanted.resources[spec.id] = with_type_requirements(spec, manifest)
+        wanted.resources[spec.id] = with_manifest_fields(spec, manifest)
     elif not _TYPE.fullmatch(spec.type):
         found.append(
             error("resource_type_form", where="type", type=quote_name(spec.type), known=", ".join(types.names()))

@@ -22,7 +22,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from quorate.control.execution.lookup import find_node
-from quorate.control.groups.durability import NODE_LIST_PROPERTIES
+from quorate.control.groups.durability import PROPERTIES_WITH_NODE_NAMES
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.backup.archive import Backup, BackupEntry
@@ -164,7 +164,7 @@ def translate_node_numbers(
         name, lists = wanted.full_name(resource), dict[str, Any]()
         for (
             field
-        ) in NODE_LIST_PROPERTIES:  # the name of a missing node stays, so that the rule holds if this node joins
+        ) in PROPERTIES_WITH_NODE_NAMES:  # the name of a missing node stays, so that the rule holds if this node joins
             given = {one.casefold(): one for one in getattr(resource, field)}
             renamed = (new if (new := new_names.get(key, one)).casefold() != key else one for key, one in given.items())
             lists[field] = tuple(dict.fromkeys(renamed))

@@ -67,7 +67,7 @@ SECRET_NAMES_BY_MODE: Final[dict[AlertMode, frozenset[str]]] = {
     "webhook": frozenset({"token", "url"}),
     "command": frozenset(),
 }
-KEEPALIVE_INTERVAL_RANGE_S: Final = (10, 86_400)
+ALERT_KEEPALIVE_RANGE_S: Final = (10, 86_400)
 MAIL_ADDRESS_PATTERN: Final = re.compile(r"[^\s@,<>]+@[^\s@,<>]+")
 _SERVER: Final = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+)(:\d{1,5})?")
 
@@ -131,7 +131,7 @@ def receiver_problems(receiver: AlertReceiver, secrets: Collection[str]) -> list
 def _keepalive_problems(receiver: AlertReceiver) -> list[Problem]:
     if not receiver.alive_every_s:
         return []
-    found, (minimum, maximum) = list[Problem](), KEEPALIVE_INTERVAL_RANGE_S
+    found, (minimum, maximum) = list[Problem](), ALERT_KEEPALIVE_RANGE_S
     if receiver.mode != "webhook":
         found.append(error("alive_needs_webhook", where="alive_every_s"))
     if receiver.kinds or receiver.severity != "warning":

@@ -29,7 +29,7 @@ from quorate.schema.checks import CheckChange, CheckList, CheckSettings, CheckVi
 
 MAX_CHECKS: Final = 64
 MAX_CHECK_TARGETS: Final = 16
-MAX_SETTING_LENGTH: Final = 1000
+MAX_CHECK_SETTING_CHARS: Final = 1000
 
 
 def node_check_settings(check: CheckSpec | CheckSettings | CheckChange) -> dict[str, Any]:
@@ -60,7 +60,7 @@ def node_check_problems(spec: CheckSpec) -> list[Problem]:
     if not 0 < len(spec.targets) <= MAX_CHECK_TARGETS:
         found.append(error("check_target_count", where="targets", maximum=MAX_CHECK_TARGETS))
     targets = {
-        text: parse_target(text) if len(text) <= MAX_SETTING_LENGTH else None
+        text: parse_target(text) if len(text) <= MAX_CHECK_SETTING_CHARS else None
         for text in spec.targets[:MAX_CHECK_TARGETS]
     }
     found += [
@@ -75,9 +75,9 @@ def node_check_problems(spec: CheckSpec) -> list[Problem]:
     ]
     texts = {"user": spec.user, "description": spec.description, "managed_by": spec.managed_by}
     return found + [
-        error("check_text_form", where=name, setting=name, maximum=MAX_SETTING_LENGTH)
+        error("check_text_form", where=name, setting=name, maximum=MAX_CHECK_SETTING_CHARS)
         for name, text in texts.items()
-        if len(text) > MAX_SETTING_LENGTH or not text.isprintable()
+        if len(text) > MAX_CHECK_SETTING_CHARS or not text.isprintable()
     ]
 
 

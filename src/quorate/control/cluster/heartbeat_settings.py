@@ -11,7 +11,7 @@ from typing import Final
 from quorate.core.authority.heartbeat_intervals import LOCALITIES, Locality
 from quorate.core.authority.timings import PROFILES, effective_timings
 from quorate.core.network.discovery import heartbeat_settings_of
-from quorate.core.timings.timing_advice import slowest_timings, takeover_bound_s
+from quorate.core.timings.timing_advice import max_takeover_delay_s, slowest_timings
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
@@ -63,7 +63,7 @@ def failover_time_warnings(view: ClusterView, changed: ClusterSpec) -> tuple[Pro
     if (previous.profile, previous.lease_ms) == (changed.profile, changed.lease_ms):
         return ()
     old_s, new_s = (
-        f"{takeover_bound_s(view, slowest_timings(view, replace(one, settled_profile=''))):.1f}"
+        f"{max_takeover_delay_s(view, slowest_timings(view, replace(one, settled_profile=''))):.1f}"
         for one in (previous, changed)
     )
     return (warning("takeover_changes", where="cluster", previous=old_s, new=new_s),) if old_s != new_s else ()

@@ -14,8 +14,8 @@ from quorate.control.execution.names import name_problems
 from quorate.control.groups.placement_warnings import cluster_placement_warnings, time_zone_problems
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.housekeeping.backup_schedule import backup_schedule_problems
-from quorate.core.membership.expulsion_limit import expulsion_budget
-from quorate.core.membership.versions import functional_level, software_of
+from quorate.core.membership.expulsion_limit import node_down_rate_limit
+from quorate.core.membership.versions import functional_level, reported_software
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -74,7 +74,7 @@ def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transac
     """
     known = cluster_record(view)
     done = ChangeResult(id=known.record.id, name=known.record.name)
-    found = expulsion_budget(view, change_context.at_s)
+    found = node_down_rate_limit(view, change_context.at_s)
     if found is None or not found.used:
         return no_change(replace(done, changed=False))
     released = replace(known.record, failover_resumed_at_s=change_context.at_s)
@@ -127,7 +127,7 @@ def upgrade_functional_level(view: ClusterView, change_context: ChangeContext) -
     """
     known = cluster_record(view)
     level = functional_level(view)
-    target = max((software_of(view, node).release for node in view.nodes), default=level)
+    target = max((reported_software(view, node).release for node in view.nodes), default=level)
     problems = _upgrade_problems(view, target)
     if problems:
         raise Refused(problems)
@@ -144,7 +144,7 @@ def upgrade_functional_level(view: ClusterView, change_context: ChangeContext) -
 def _upgrade_problems(view: ClusterView, target: int) -> list[Problem]:
     found: list[Problem] = []
     for node in sorted(view.nodes):
-        name, software = node_name(view, node), software_of(view, node)
+        name, software = node_name(view, node), reported_software(view, node)
         if node not in view.authority.up():
             found.append(error("node_down_during_upgrade", where=f"node.{name}", node=name))
         elif software.release < target:

@@ -13,7 +13,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.disk_conflicts import disk_in_use_problems
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import unknown_value_error
-from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS, has_majority
+from quorate.core.quorum.votes import LIGHT_WITNESS_VOTER_COUNT, has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -149,7 +149,7 @@ def _model_change_problems(view: ClusterView, model: str) -> list[Problem]:
 
 def _light_witness_problems(view: ClusterView, possible_voters: set[int], up: set[int]) -> list[Problem]:
     found: list[Problem] = []
-    if len(possible_voters) != LIGHT_WITNESS_VOTERS:
+    if len(possible_voters) != LIGHT_WITNESS_VOTER_COUNT:
         found.append(error("light_witness_not_two", where="model", count=len(possible_voters)))
     if up < possible_voters:
         found.append(error("light_witness_voter_down", where="model", nodes=_names(view, possible_voters - up)))

@@ -19,8 +19,8 @@ from quorate.control.execution.change import (
 from quorate.control.execution.names import name_in_use_error, unknown_name_error
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
-from quorate.control.groups.resource_definition import validate_resource_spec, with_type_requirements
-from quorate.core.eligibility.missing_types import type_report
+from quorate.control.groups.resource_definition import validate_resource_spec, with_manifest_fields
+from quorate.core.eligibility.missing_types import resource_types_report
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, quote_name, warning
@@ -93,7 +93,7 @@ def _incompatibilities(view: ClusterView, spec: ResourceSpec, manifest: Manifest
         if problem.severity is Severity.ERROR
     ]
     # Failover relies on fields stored in the spec, such as the required proof that the previous owner is off.
-    needed = with_type_requirements(spec, manifest)
+    needed = with_manifest_fields(spec, manifest)
     if fields := [name for name in spec.__struct_fields__ if getattr(spec, name) != getattr(needed, name)]:
         reasons.append(f"it changes {', '.join(fields)}")
     for reason in reasons:
@@ -136,7 +136,7 @@ def until_type_distributed(name: str) -> WaitCondition:
     def check(view: ClusterView) -> WaitOutcome:
         known = view.registered_types.get(name)
         version = known.record.version if known is not None else None
-        knows = all(type_report(view, node).received.get(name) == version for node in view.authority.up())
+        knows = all(resource_types_report(view, node).received.get(name) == version for node in view.authority.up())
         return "done" if knows else "pending"
 
     return check

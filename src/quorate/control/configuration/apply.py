@@ -30,7 +30,7 @@ from quorate.control.execution.names import ambiguous_name_error, name_in_use_er
 from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.specs import cached_spec, cached_spec_dict, diff_object, spec_class_of
-from quorate.control.groups.resource_definition import validate_with_type
+from quorate.control.groups.resource_definition import validate_type_properties
 from quorate.control.nodes import properties as node_properties
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -107,7 +107,7 @@ def validate_resource_properties(
         for name, entry in group.resources.items():
             current = view.find_resource(spec.id, name) if spec is not None else None
             if current is None or entry.properties != with_node_names(view, current.properties):
-                found[full_name(group_name, name)] = validate_with_type(
+                found[full_name(group_name, name)] = validate_type_properties(
                     types, name, entry.type, entry.properties, current
                 )
     return found

@@ -34,7 +34,7 @@ from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.resources.dependency import format_dependency
 from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue
-from quorate.model.resources.workload import ALL_INSTANCES, GroupSetSpec, GroupSpec, ResourceSpec
+from quorate.model.resources.workload import INSTANCES_ON_ALL_NODES, GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.schema.checks import CheckSettings
 from quorate.schema.configuration import (
     AlertReceiverEntry,
@@ -193,7 +193,7 @@ def non_default_settings(
     """Return the settings of a record that differ from their defaults. `defaults` overrides the built-in ones."""
     special = defaults or {}
     values = to_property_values(record, definitions)
-    values |= {"instances": "all"} if values.get("instances") == ALL_INSTANCES else {}
+    values |= {"instances": "all"} if values.get("instances") == INSTANCES_ON_ALL_NODES else {}
     return {d.name: values[d.name] for d in definitions if values[d.name] != special.get(d.name, d.default)}
 
 

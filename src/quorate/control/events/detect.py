@@ -14,10 +14,10 @@ from quorate.control.events.event import ClusterEvent, EventData
 from quorate.control.execution.group_state import last_group_status
 from quorate.control.execution.lookup import interface_name
 from quorate.core.incidents.planned_moves import describe_moves
-from quorate.core.membership.quarantine import failures_of, quarantine_of
+from quorate.core.membership.quarantine import node_failure_history, quarantine_of
 from quorate.core.network.network_state import NetworkStatus, network_statuses
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import cause_sentence, format_reason, node_label, node_name, proof_sentence
+from quorate.core.view.reasons import describe_assignment_cause, format_reason, node_label, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.cluster.topology import InterfaceState, NetworkSpec, NetworkState
@@ -151,7 +151,7 @@ class EventDetector:
             yield ClusterEvent("node_renamed", name, {"node": node}, {"previous": previous})
 
     def _describe_quarantine(self, view: ClusterView, node: int) -> Iterator[ClusterEvent]:
-        failures = failures_of(view, node).failures
+        failures = node_failure_history(view, node).failures
         found = quarantine_of(view, node, max(failures)) if failures else None
         name, previous = node_name(view, node), self._quarantined.pop(node, None)
         if found is not None:
@@ -233,7 +233,7 @@ class EventDetector:
         name = view.groups[group].record.name if group in view.groups else group
         reasons = tuple(format_reason(view, reason) for reason in record.reasons)
         data: EventData = {"owner": record.owner, "number": record.number, "cause": record.cause}
-        params = {"owner": node_name(view, record.owner), "cause": cause_sentence(record.cause)}
+        params = {"owner": node_name(view, record.owner), "cause": describe_assignment_cause(record.cause)}
         if record.is_moving and before is not None and before.is_moving:
             return
         if record.is_moving:

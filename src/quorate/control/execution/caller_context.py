@@ -13,7 +13,7 @@ from typing import cast
 from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.context import Context
 from quorate.control.execution.credentials import valid_credentials
-from quorate.control.execution.executor import guards_for_corrupt_records, read_store, wait_for_cache
+from quorate.control.execution.executor import allow_corrupt_overwrite, read_store, wait_for_cache
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.model import keys
 from quorate.model.problems import Refused, error
@@ -140,4 +140,4 @@ class _CallerStore:
             found = valid_credentials(context.view, context.wall_time_s()).get(credential)
         if found is None:
             raise Refused([error("access_ended", caller=self._caller.name)])
-        return guards_for_corrupt_records(context.view, (found,))
+        return allow_corrupt_overwrite(context.view, (found,))

@@ -209,7 +209,7 @@ async def _execute(
                     continue
             return CommittedChange(change.result, revision)
         change = with_undo_record(context.view, change)
-        change = replace(change, guards=guards_for_corrupt_records(context.view, change.guards))
+        change = replace(change, guards=allow_corrupt_overwrite(context.view, change.guards))
         committed = await _commit(context, change)
         existed = _was_already_written(committed, change)
         if committed.succeeded or existed:
@@ -220,7 +220,7 @@ async def _execute(
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
 
 
-def guards_for_corrupt_records(view: ClusterView, guards: Iterable[Guard]) -> tuple[Guard, ...]:
+def allow_corrupt_overwrite(view: ClusterView, guards: Iterable[Guard]) -> tuple[Guard, ...]:
     """Return the transaction guards (preconditions), adjusted to allow overwriting corrupt records.
 
     The cache omits corrupt records, so a guard built from the cache would always fail for them. The adjusted guard

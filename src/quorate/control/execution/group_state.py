@@ -22,8 +22,8 @@ from quorate.model.resources.workload import (
     ResourceStatus,
     display_state,
     group_state,
-    is_desired_online,
     should_be_online,
+    should_group_be_online,
 )
 
 _STATES_BY_ACTIVITY = ("unable_to_stop", "online", "starting", "stopping", "failed", "cannot_anywhere", "cannot_here")
@@ -42,7 +42,7 @@ def resource_instance_to_show(view: ClusterView, resource: ResourceSpec) -> Reso
     return next((one for state in _STATES_BY_ACTIVITY for one in living if states[one.id] == state), resource)
 
 
-def assignment_of(view: ClusterView, group: str) -> Assignment | None:
+def get_group_assignment(view: ClusterView, group: str) -> Assignment | None:
     """Return the record of which node owns the group, or None if no owner has been chosen yet."""
     known = view.assignments.get(group)
     return known.record if known else None
@@ -65,22 +65,22 @@ def last_group_status(view: ClusterView, group: str) -> GroupStatus | None:
     The report may be older than the latest placement decision for the group. So use it for display, and not for
     failover decisions.
     """
-    assignment = assignment_of(view, group)
+    assignment = get_group_assignment(view, group)
     known = view.facts.get((assignment.owner, group)) if assignment is not None else None
     if assignment is None or known is None or known.record.incarnation != assignment.incarnation:
         return None
     return known.record
 
 
-def is_desired_state_seen(view: ClusterView, group: str) -> bool:
+def owner_saw_desired_state(view: ClusterView, group: str) -> bool:
     """Return True if the group's owner node has seen the latest desired state, or if there is no live owner.
 
     While this is False, the owner's status reports are outdated. For example, a group could be reported as offline
     although it is starting.
     """
     if instances := view.instances.get(group):
-        return all(is_desired_state_seen(view, instance) for instance in instances.values())
-    intent, assignment = view.intents.get(group), assignment_of(view, group)
+        return all(owner_saw_desired_state(view, instance) for instance in instances.values())
+    intent, assignment = view.intents.get(group), get_group_assignment(view, group)
     if intent is None or assignment is None:
         return True
     owner = view.authority.up().get(assignment.owner)
@@ -97,7 +97,7 @@ def display_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
     failed.
     """
     resource = resource_instance_to_show(view, resource) if view.instances.get(resource.group) else resource
-    assignment = assignment_of(view, resource.group)
+    assignment = get_group_assignment(view, resource.group)
     owner = view.authority.members.get(assignment.owner) if assignment is not None else None
     if assignment is None or owner is None:
         return resource_status(view, resource)
@@ -133,9 +133,9 @@ def state_of_group(view: ClusterView, group: str) -> GroupState:
     if view.instances.get(group) or (group in view.groups and view.groups[group].record.is_cloned):
         states_seen = {state_of_group(view, instance) for instance in view.instances.get(group, {}).values()}
         order: tuple[GroupState, ...] = ("online", "partly_online", "starting", "suspended", "failed", "stopping")
-        is_held = not states_seen and is_desired_online(view.intent(group)) and bool(view.resources_of.get(group))
+        is_held = not states_seen and should_group_be_online(view.intent(group)) and bool(view.resources_of.get(group))
         return next((state for state in order if state in states_seen), "on_hold" if is_held else "offline")
-    intent, assignment = view.intent(group), assignment_of(view, group)
+    intent, assignment = view.intent(group), get_group_assignment(view, group)
     members = view.resources_of.get(group, {}).values()
     states = [
         (status.working_state, False) if resource.critical else (status.state, should_be_online(resource, intent))
@@ -146,7 +146,7 @@ def state_of_group(view: ClusterView, group: str) -> GroupState:
     found = group_state(counting or [state for state, _ in states] or ["offline"])
     if group in view.suspended_groups and found not in {"offline", "failed"}:
         return "suspended"
-    on_hold = assignment is not None and assignment.phase == "hold" and is_desired_online(intent)
+    on_hold = assignment is not None and assignment.phase == "hold" and should_group_be_online(intent)
     return "on_hold" if found == "offline" and on_hold else found
 
 
@@ -164,9 +164,9 @@ def is_group_offline(view: ClusterView, group: str) -> bool:
     """Return True if the group should be offline, and all its resources are offline."""
     members = view.resources_of.get(group, {})
     intent = view.intent(group)
-    wanted = is_desired_online(intent)
+    wanted = should_group_be_online(intent)
     quiet = all(resource_status(view, resource).state in STOPPED_STATES for resource in members.values())
-    return not wanted and quiet and is_desired_state_seen(view, group) and not view.instances.get(group)
+    return not wanted and quiet and owner_saw_desired_state(view, group) and not view.instances.get(group)
 
 
 def is_in_desired_state(view: ClusterView, group: str) -> bool:
@@ -175,8 +175,13 @@ def is_in_desired_state(view: ClusterView, group: str) -> bool:
     Resources that failed but are not critical are ignored.
     """
     intent = view.intent(group)
-    assignment = assignment_of(view, group)
-    if intent.move is not None or assignment is None or assignment.is_moving or not is_desired_state_seen(view, group):
+    assignment = get_group_assignment(view, group)
+    if (
+        intent.move is not None
+        or assignment is None
+        or assignment.is_moving
+        or not owner_saw_desired_state(view, group)
+    ):
         return False
     status = view.group_status(assignment)
     if status is None:
@@ -203,7 +208,7 @@ def removed_label_problems(
     """
     lost = {label.casefold() for label in node.labels} - {label.casefold() for label in changed.labels}
     here = (one.record for one in view.assignments.values() if node.node in {one.record.owner, one.record.to})
-    running = (now.group for now in here if view.owner_is_up(now) and is_desired_online(view.intent(now.group)))
+    running = (now.group for now in here if view.owner_is_up(now) and should_group_be_online(view.intent(now.group)))
     return [
         error("label_in_use", where="properties.labels", group=spec.name, node=node.name, label=label)
         for spec in (

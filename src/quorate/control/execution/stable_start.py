@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Iterable
 
 from quorate.control.execution.context import Context
-from quorate.control.execution.group_state import assignment_of, resource_status
+from quorate.control.execution.group_state import get_group_assignment, resource_status
 from quorate.control.execution.resource_types import TypeNotLoaded
 from quorate.control.execution.wait import WaitCondition, WaitOutcome, wait_for
 from quorate.core.explain.health_check import health_check_result, health_check_warnings
@@ -101,7 +101,7 @@ def _members(view: ClusterView, group_or_resource: str) -> Iterable[ResourceSpec
 def _recent_starts(context: Context, view: ClusterView, started: str) -> RecentStarts:
     found: RecentStarts = {}
     for spec in _members(view, started):
-        status, assignment = resource_status(view, spec), assignment_of(view, spec.group)
+        status, assignment = resource_status(view, spec), get_group_assignment(view, spec.group)
         recent = status.state == "online" and context.wall_time_s() - status.changed_at_s < RECENT_START_WINDOW_S
         if recent and assignment is not None and _runs_a_process(context, spec):
             found[spec.id] = assignment.number, status.changed_at_s

@@ -11,11 +11,11 @@ from typing import Literal
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import (
-    assignment_of,
-    is_desired_state_seen,
+    get_group_assignment,
     is_failure_ignored,
     is_group_offline,
     is_in_desired_state,
+    owner_saw_desired_state,
     resource_status,
 )
 from quorate.core.authority.authority_view import Versioned
@@ -27,7 +27,7 @@ from quorate.core.membership.eviction_steps import unmovable_groups, vote_remova
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.light_witness_view import is_witness_record_converged
-from quorate.core.quorum.votes import MAX_VOTERS, NodeVote, VoteState, may_vote
+from quorate.core.quorum.votes import MAX_VOTERS, NodeVote, VoteState, is_configured_to_vote
 from quorate.core.view.clones import dependent_group_names, healthy_instance_nodes, instance_health, is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
@@ -39,8 +39,8 @@ from quorate.model.resources.workload import (
     CORE_GROUP_ID,
     STOPPED_STATES,
     Reason,
-    is_desired_online,
     should_be_online,
+    should_group_be_online,
 )
 
 WaitOutcome = Literal["done", "failed", "pending"]
@@ -97,7 +97,7 @@ def until_group_online(group: str, target: int = 0, move: str = "") -> WaitCondi
 
     def check(view: ClusterView) -> WaitOutcome:
         stored = strip_instance_suffix(group)
-        if not view.resources_of.get(stored) or not is_desired_online(view.intent(stored)):
+        if not view.resources_of.get(stored) or not should_group_be_online(view.intent(stored)):
             return "failed"  # the group is deleted, has no resources that could be online, or should be offline
         if view.groups[stored].record.is_cloned:
             return _clone_start_outcome(view, group)
@@ -114,7 +114,7 @@ def _clone_start_outcome(view: ClusterView, group: str) -> WaitOutcome:
     spec = view.groups[strip_instance_suffix(group)].record
     decided = decide_group(PlacementState(view), spec, DecisionTime(0.0))
     instances = [group] if is_clone_instance(group) else view.assigned_ids(group)
-    if decided.decisions or spec.id in view.assignments or not is_desired_state_seen(view, spec.id):
+    if decided.decisions or spec.id in view.assignments or not owner_saw_desired_state(view, spec.id):
         return "pending"
     found = {instance_health(view, instance) for instance in instances}
     if "starts" in found or any(why.code == "copy_starts" for why in decided.waits):
@@ -165,7 +165,7 @@ def until_group_offline(group: str) -> WaitCondition:
             _cannot_leave(view, one) for one in groups_owned_by(view, instance_node(group)) if _needs(view, one, group)
         ):
             return "failed"
-        return "failed" if is_desired_state_seen(view, group) and _is_stop_blocked(view, group) else "pending"
+        return "failed" if owner_saw_desired_state(view, group) and _is_stop_blocked(view, group) else "pending"
 
     return check
 
@@ -183,7 +183,7 @@ def until_group_moved(group: str, move: str, is_target: Callable[[int], bool]) -
     """
 
     def check(view: ClusterView) -> WaitOutcome:
-        intent, assignment = view.intent(group), assignment_of(view, group)
+        intent, assignment = view.intent(group), get_group_assignment(view, group)
         if assignment is None:
             return "failed"
         if (intent.move is not None and intent.move.id == move) or assignment.is_moving:
@@ -202,7 +202,7 @@ def until_resource_online(resource: str) -> WaitCondition:
         known = view.resources.get(resource)
         if known is None:
             return "failed"
-        if not is_desired_state_seen(view, known.record.group):
+        if not owner_saw_desired_state(view, known.record.group):
             return "pending"
         if resource_status(view, known.record).state == "online":
             return "done"
@@ -223,7 +223,7 @@ def until_resource_offline(resource: str) -> WaitCondition:
         if known is None:
             return "done"
         quiet = resource_status(view, known.record).state in STOPPED_STATES
-        return "done" if quiet and is_desired_state_seen(view, known.record.group) else "pending"
+        return "done" if quiet and owner_saw_desired_state(view, known.record.group) else "pending"
 
     return check
 
@@ -239,7 +239,7 @@ def until_resource_failed(resource: str, request: str) -> WaitCondition:
         if known is None:
             return "failed"
         requested = view.intent(known.record.group).fail.get(resource)
-        assignment = assignment_of(view, known.record.group)
+        assignment = get_group_assignment(view, known.record.group)
         if requested is None or requested.id != request or assignment is None or assignment.number != requested.number:
             return "failed" if resource_status(view, known.record).fail_request != request else "done"
         return "done" if resource_status(view, known.record).fail_request == request else "pending"
@@ -255,7 +255,7 @@ def until_resource_maintenance(resource: str, *, on: bool) -> WaitCondition:
 
     def check(view: ClusterView) -> WaitOutcome:
         known = view.resources.get(resource)
-        if known is None or not is_desired_state_seen(view, known.record.group):
+        if known is None or not owner_saw_desired_state(view, known.record.group):
             return "failed" if known is None else "pending"
         status = resource_status(view, known.record)
         if status.flags.maintained == on:
@@ -359,10 +359,10 @@ def until_node_restarted(node: int, previous: str) -> WaitCondition:
 def _has_failed_permanently(view: ClusterView, group: str) -> bool:
     if instances := view.instances.get(group):
         return all(_has_failed_permanently(view, instance) for instance in instances.values())
-    assignment = assignment_of(view, group)
+    assignment = get_group_assignment(view, group)
     if assignment is None or assignment.is_moving or group not in view.groups:
         return False
-    if not is_desired_state_seen(view, group):
+    if not owner_saw_desired_state(view, group):
         return False  # the owner has not seen the latest request yet, so the failure is older
     if (why := initial_data_wait_reason(view, assignment)) is not None and why.code == "data_on_several_nodes":
         return True  # only an administrator can choose between them
@@ -407,7 +407,8 @@ def are_votes_settled(view: ClusterView) -> bool:
         spec.model, votes, (), quorum_votes=bool(spec.votes), lower_priority=spec.lower_priority_node
     )
     nodes = all(
-        known.record.votes == int(may_vote(node, vote_state)) for node, known in _nodes_to_wait_for(view).items()
+        known.record.votes == int(is_configured_to_vote(node, vote_state))
+        for node, known in _nodes_to_wait_for(view).items()
     )
     return (
         not view.authority.pending_voters and wanted == bool(spec.votes) and nodes and is_witness_record_converged(view)

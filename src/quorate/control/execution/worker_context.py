@@ -15,7 +15,7 @@ from quorate.model.records import StoreSnapshot
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.security.secret import Secret
 from quorate.ports.secret_keys import SecretKeys
-from quorate.ports.worker import Worker, WorkerName, by_reference
+from quorate.ports.worker import Worker, WorkerName, pass_by_reference
 
 _WORKERS: Final[Mapping[Role, WorkerName]] = {Role.OPERATOR: "operator", Role.ADMINISTRATOR: "administrator"}
 
@@ -27,10 +27,10 @@ def worker_for_caller(caller: Caller, context: Context) -> Worker:
 
 def worker_context(context: Context) -> Context:
     """Return a read-only copy of the node's context, for running a query or preview in a worker process."""
-    copy = freeze_context(context, by_reference(context.types))
+    copy = freeze_context(context, pass_by_reference(context.types))
     ids = random.Random(context.entropy(16))
     fields = (getattr(copy, name) for name in FrozenReadContext.__struct_fields__)
-    made = _WorkerContext(*fields, store=_Reader(by_reference(context.store)), _report=context.report(), _ids=ids)
+    made = _WorkerContext(*fields, store=_Reader(pass_by_reference(context.store)), _report=context.report(), _ids=ids)
     return cast("Context", made)
 
 

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
-from quorate.control.execution.group_state import assignment_of, is_group_offline
+from quorate.control.execution.group_state import get_group_assignment, is_group_offline
 from quorate.control.execution.lookup import find_group, find_node, find_or_refuse, guard_desired_state
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.fencing.required_proof import unfenced_primaries
-from quorate.core.placement.filters import requirements_of, violated_constraint
+from quorate.core.placement.filters import placement_requirements, violated_constraint
 from quorate.core.placement.replicas import durability_policy_of
 from quorate.core.placement.state import PlacementState, node_obstacle
-from quorate.core.replication.adoption import authoritative_data_number, data_identity, with_authoritative_data
+from quorate.core.replication.adoption import authoritative_data_number, format_data_set_id, with_authoritative_data
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
@@ -20,7 +20,7 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import unchanged_guard
 from quorate.model.resources.database_jobs import POSTGRESQL_TYPE
 from quorate.model.resources.replication import AuthoritativeDataChoice, ReplicationRecord
-from quorate.model.resources.workload import Reason, ResourceSpec, is_desired_online
+from quorate.model.resources.workload import Reason, ResourceSpec, should_group_be_online
 from quorate.schema.groups import AdoptionRequest
 
 
@@ -42,7 +42,7 @@ def data_id_and_generation(view: ClusterView, spec: ResourceSpec) -> tuple[str, 
         return "", 0
     record, statuses = known.record, (one.record for one in view.replicas.get(spec.id, {}).values())
     reached = (status.highest[0] for status in statuses if status.highest and status.data == record.data)
-    data = record.data.removesuffix(data_identity("", authoritative_data_number(record.data))) or next(
+    data = record.data.removesuffix(format_data_set_id("", authoritative_data_number(record.data))) or next(
         iter(record.given_up), ""
     )
     return data, max(reached, default=record.generation)
@@ -84,7 +84,7 @@ def adopt_data(
 
 
 def _placement_obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -> Reason | None:
-    group, now = view.groups[spec.group].record, assignment_of(view, spec.group)
+    group, now = view.groups[spec.group].record, get_group_assignment(view, spec.group)
     if now is not None and now.owner == node:
         return None
     if group.locked_from_moving:
@@ -92,15 +92,15 @@ def _placement_obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s
     if node in durability_policy_of(view, spec).never_primary:
         return Reason(code="never_primary", node=node, subject=spec.name)
     state = PlacementState(view, wall_s)
-    required = replace(requirements_of(state, group, runs=True, room=False), replicated=False)
+    required = replace(placement_requirements(state, group, runs=True, room=False), replicated=False)
     return node_obstacle(view, node, wall_s) or violated_constraint(state, group, node, required)
 
 
 def _is_stopped(view: ClusterView, group: str) -> bool:
     """Return True if the group is offline, or should be offline and its owner is down. Fencing is not checked."""
-    now = assignment_of(view, group)
+    now = get_group_assignment(view, group)
     is_lost = now is not None and not view.owner_is_up(now)
-    return is_group_offline(view, group) or (is_lost and not is_desired_online(view.intent(group)))
+    return is_group_offline(view, group) or (is_lost and not should_group_be_online(view.intent(group)))
 
 
 def until_data_adopted(first: ClusterView, done: ChangeResult) -> WaitCondition:
@@ -111,7 +111,7 @@ def until_data_adopted(first: ClusterView, done: ChangeResult) -> WaitCondition:
     earlier = _adoption_error(first, done.id)
 
     def check(view: ClusterView) -> WaitOutcome:
-        spec, now = replicated_resource(view, done.id), assignment_of(view, done.id)
+        spec, now = replicated_resource(view, done.id), get_group_assignment(view, done.id)
         known = view.replication.get(spec.id) if spec is not None else None
         if known is None or now is None or _adoption_error(view, done.id) not in {"", earlier}:
             return "failed"

@@ -6,7 +6,7 @@ this, all nodes are probed before the resource is created.
 
 from __future__ import annotations
 
-from quorate.control.execution.group_state import assignment_of
+from quorate.control.execution.group_state import get_group_assignment
 from quorate.core.placement.choose import choose_node
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -38,7 +38,7 @@ def already_running_problems(
 
 
 def _certain_owner(view: ClusterView, group: GroupSpec, owners: tuple[int, ...]) -> str:
-    assignment = assignment_of(view, group.id)
+    assignment = get_group_assignment(view, group.id)
     node = assignment.owner if assignment is not None else next(iter(group.preferred_owners), 0)
     others = frozenset(view.nodes) - {node} if assignment is not None else frozenset[int]()
     best, _ = choose_node(view, group, "place", without=others, runs=True)

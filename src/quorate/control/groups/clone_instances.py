@@ -15,7 +15,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.clones import instance_id
-from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, is_desired_online
+from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, should_group_be_online
 from quorate.model.text.formatting import join_names
 
 
@@ -39,7 +39,7 @@ def start_instance(
                 )
             ]
         )
-    if not is_desired_online(intent):
+    if not should_group_be_online(intent):
         intent = replace(intent, persistent_state=True, stopped_on=tuple(sorted(view.nodes)))
     wanted = replace(
         intent,
@@ -55,7 +55,7 @@ def stop_instance(
 ) -> Transaction[ChangeResult]:
     """Stop a cloned group's instance on one node. Groups that depend on the instance move away first."""
     intent, instance = view.intent(group.id), instance_id(group.id, node.node)
-    if node.node in intent.stopped_on or not is_desired_online(intent):
+    if node.node in intent.stopped_on or not should_group_be_online(intent):
         return no_change(ChangeResult(id=instance, name=view.group_name(instance), changed=False))
     wanted = replace(intent, stopped_on=tuple(sorted((*intent.stopped_on, node.node))))
     return _change(view, group, instance, wanted, context, "offline")
@@ -80,7 +80,7 @@ def clone_dependent_problems(view: ClusterView, group: GroupSpec, name: str) -> 
         spec.name
         for spec in view.clone_dependents.values()
         if group.name.casefold() in map(str.casefold, spec.needs_instance_of)
-        and is_desired_online(view.intent(spec.id))
+        and should_group_be_online(view.intent(spec.id))
     ]
     if not names:
         return []

@@ -12,7 +12,7 @@ from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.names import unknown_name_error
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.problems import Problem, error, to_capped_problems
+from quorate.model.problems import Problem, build_capped_problems, error
 from quorate.model.resources.dependency import (
     DependencyExpression,
     find_cycle,
@@ -42,7 +42,7 @@ def resolve_dependency(
         names = [member.name for member in members.values() if member.id != resource]
         return unknown_name_error("resource", entry, names, "depends_on")
 
-    problems += to_capped_problems(
+    problems += build_capped_problems(
         [entry for entry in referenced_resources(written) if entry.casefold() not in by_name], describe
     )
     return tuple(tuple(by_name[e.casefold()] for e in part if e.casefold() in by_name) for part in written)
@@ -62,7 +62,7 @@ def resolve_start_order(
     members = [member for member in view.resources_of.get(group, {}).values() if member.id != resource]
     by_name = _ids_by_name(view, members)
     known = [member.name for member in members]
-    problems += to_capped_problems(
+    problems += build_capped_problems(
         [entry for entry in names if entry.casefold() not in by_name],
         lambda entry: unknown_name_error("resource", entry, known, "starts_after"),
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
-from quorate.control.execution.group_state import assignment_of
+from quorate.control.execution.group_state import get_group_assignment
 from quorate.control.execution.names import unknown_name_error
 from quorate.core.explain.commits import missing_standbys
 from quorate.core.placement.replicas import (
@@ -22,13 +22,13 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.text.formatting import pluralize
 
-NODE_LIST_PROPERTIES: Final = ("asynchronous_nodes", "never_primary_nodes")
+PROPERTIES_WITH_NODE_NAMES: Final = ("asynchronous_nodes", "never_primary_nodes")
 _COMMIT_DEFAULTS: Final = {"synchronous_standbys": 1, "required_standbys": 0, "asynchronous_nodes": ()}
 _DEFAULTS: Final = {**_COMMIT_DEFAULTS, "never_primary_nodes": ()}
 _DURABILITY_FIELDS: Final = (*_DEFAULTS, "standbys", "possible_owners")
 
 
-def durability_conflicts(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
+def durability_setting_conflicts(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
     """Return a problem for each synchronous replication setting that contradicts another or the type."""
     if not manifest.is_replicated:
         return []
@@ -67,11 +67,11 @@ def durability_problems(
     """Validate a resource's synchronous replication settings against the cluster's nodes. Return the problems."""
     if before is not None and all(getattr(before, name) == getattr(spec, name) for name in _DURABILITY_FIELDS):
         return []
-    problems = durability_conflicts(manifest, spec)
+    problems = durability_setting_conflicts(manifest, spec)
     if not manifest.is_replicated:
         return problems
     names = [known.record.name for known in view.nodes.values()]
-    for field in NODE_LIST_PROPERTIES:
+    for field in PROPERTIES_WITH_NODE_NAMES:
         accepted = {name.casefold() for name in (*names, *getattr(before, field, ()))}  # also of evicted nodes
         unknown = (name for name in getattr(spec, field) if name.casefold() not in accepted)
         problems += [unknown_name_error("node", name, names, f"common.{field}") for name in unknown]
@@ -79,7 +79,7 @@ def durability_problems(
 
 
 def _node_problems(view: ClusterView, before: ResourceSpec | None, spec: ResourceSpec) -> Iterator[Problem]:
-    policy, assignment = durability_policy_of(view, spec), assignment_of(view, spec.group)
+    policy, assignment = durability_policy_of(view, spec), get_group_assignment(view, spec.group)
     where, group = "common.never_primary_nodes", view.groups[spec.group].record.name
     newly_barred = policy.never_primary - durability_policy_of(view, before).never_primary if before is not None else ()
     if policy.never_primary and policy.never_primary >= set(possible_owner_nodes(view, spec)):
@@ -101,7 +101,7 @@ def specs_after_node_rename(view: ClusterView, previous: str, name: str) -> Iter
     for known in view.resources.values():
         lists: dict[str, Any] = {
             field: tuple(name if one.casefold() == previous.casefold() else one for one in getattr(known.record, field))
-            for field in NODE_LIST_PROPERTIES
+            for field in PROPERTIES_WITH_NODE_NAMES
         }
         if (changed := replace(known.record, **lists)) != known.record:
             yield changed

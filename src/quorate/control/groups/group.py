@@ -17,7 +17,7 @@ from quorate.control.execution.change import (
     put,
     with_audit,
 )
-from quorate.control.execution.group_state import assignment_of, is_group_offline, state_of_group
+from quorate.control.execution.group_state import get_group_assignment, is_group_offline, state_of_group
 from quorate.control.execution.lookup import (
     find_group,
     find_nodes,
@@ -45,7 +45,7 @@ from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.filters import (
     CLONE_INSTANCE_REASON_CODES,
     CONSTRAINT_REASON_CODES,
-    requirements_of,
+    placement_requirements,
     violated_constraint,
 )
 from quorate.core.placement.state import EVACUATION_REASON_CODES, PlacementState
@@ -60,12 +60,12 @@ from quorate.model.records import Guard, Put, unchanged_guard
 from quorate.model.resources.clones import instance_id, strip_instance_suffix
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import DataLossApproval
-from quorate.model.resources.workload import GroupMoveRequest, GroupSpec, Reason, is_desired_online
+from quorate.model.resources.workload import GroupMoveRequest, GroupSpec, Reason, should_group_be_online
 from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.groups import NewGroup
 
-START_ANYWAY_REASON_CODES: Final = EVACUATION_REASON_CODES | CLONE_INSTANCE_REASON_CODES | {"node_in_maintenance"}
+NON_BLOCKING_START_CODES: Final = EVACUATION_REASON_CODES | CLONE_INSTANCE_REASON_CODES | {"node_in_maintenance"}
 """Codes of placement obstacles that do not make `start_on_owner_problems` refuse to start a group.
 
 A node that is down or stopping loses the group anyway, `maintenance_problems` reports maintenance, and a group waits
@@ -123,7 +123,7 @@ def change_group(
         node, where = node_name(view, needed_proof.node), "properties.required_proof"
         raise Refused([error("required_proof_in_use", where=where, group=spec.name, node=node)])
     warnings += placement_warnings(view, changed)
-    if changed.is_cloned != spec.is_cloned and is_desired_online(view.intent(spec.id)):
+    if changed.is_cloned != spec.is_cloned and should_group_be_online(view.intent(spec.id)):
         warnings += (warning("cloning_restarts_group", where="properties.instances", group=spec.name),)
     change = Transaction(
         guards=(guard_group(view, spec.id), *_owner_guards(view, spec.id)),
@@ -165,7 +165,7 @@ def delete_group(
     members = view.resources_of.get(spec.id, {})
     if not is_group_offline(view, spec.id):
         state = humanize_identifier(state_of_group(view, spec.id))
-        wanted = "online" if is_desired_online(view.intent(spec.id)) else "offline"
+        wanted = "online" if should_group_be_online(view.intent(spec.id)) else "offline"
         problems.append(error("group_not_offline", where="group", group=spec.name, state=state, desired_state=wanted))
     if members and not with_resources:
         names = ", ".join(sorted(resource.name for resource in members.values()))
@@ -281,18 +281,20 @@ def _owner_violation(view: ClusterView, spec: GroupSpec, owner: int) -> Reason |
         return found
     placement_state = PlacementState(view)
     return (
-        violated_constraint(placement_state, spec, owner, requirements_of(placement_state, spec, runs=True, room=True))
+        violated_constraint(
+            placement_state, spec, owner, placement_requirements(placement_state, spec, runs=True, room=True)
+        )
         or found
     )
 
 
 def start_on_owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
     """Return a problem if a placement rule forbids starting the group on its current owner (behaviours 03 §6.1)."""
-    assignment = assignment_of(view, spec.id)
+    assignment = get_group_assignment(view, spec.id)
     if assignment is None or assignment.phase == "hold":
         return []  # a group on hold goes to the first node that can take it
     found = _owner_violation(view, spec, assignment.owner)
-    if found is None or found.code in START_ANYWAY_REASON_CODES:
+    if found is None or found.code in NON_BLOCKING_START_CODES:
         return []
     node, reason = node_name(view, assignment.owner), format_reason(view, found)
     return [error("owner_cannot", where="group", group=spec.name, node=node, reason=reason)]
@@ -309,7 +311,7 @@ def stop_group(
         return stop_instance(view, *instance, change_context)
     spec = find_or_refuse(find_group, view, name)
     intent = view.intent(spec.id)
-    if not is_desired_online(intent) and intent.move is None:
+    if not should_group_be_online(intent) and intent.move is None:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     problems = [] if ignore_locked else group_locked_problems(view, spec.id)
     problems += [] if force else clone_dependent_problems(view, spec, spec.name)

@@ -25,7 +25,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP_SET_SCHEMA, parse_common_properties, to_record_fields
-from quorate.model.problems import Problem, Refused, error, to_capped_problems
+from quorate.model.problems import Problem, Refused, build_capped_problems, error
 from quorate.model.records import Put, unchanged_guard
 from quorate.model.resources.dependency import (
     DependencyExpression,
@@ -218,7 +218,7 @@ def _resolve_expression(text: str, known: dict[str, str], problems: list[Problem
     written, faults = parse_dependency(text)
     problems += faults
     unknown = [entry for entry in referenced_resources(written) if entry.casefold() not in known]
-    problems += to_capped_problems(
+    problems += build_capped_problems(
         unknown, lambda entry: unknown_name_error("group or set", entry, known, "depends_on")
     )
     return tuple(tuple(known[e.casefold()] for e in part if e.casefold() in known) for part in written)

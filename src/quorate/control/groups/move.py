@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
-from quorate.control.execution.group_state import assignment_of
+from quorate.control.execution.group_state import get_group_assignment
 from quorate.control.execution.lookup import find_group, find_node, find_or_refuse
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import group_locked_problems
@@ -38,7 +38,7 @@ def move_group(
     target = find_node(view, request.to, problems, "to") if request.to else None
     if spec is None or problems:
         raise Refused(problems)
-    intent, assignment = view.intent(spec.id), assignment_of(view, spec.id)
+    intent, assignment = view.intent(spec.id), get_group_assignment(view, spec.id)
     if spec.is_cloned:
         problems.append(error("instances_do_not_move", where="group", group=spec.name))
     elif assignment is None:
@@ -121,7 +121,7 @@ def cancel_move(view: ClusterView, name: str, change_context: ChangeContext) -> 
     A queued move is deleted (behaviours 03 §10.3). If the move has started, the group returns to its previous node.
     """
     spec = find_or_refuse(find_group, view, name)
-    intent, assignment = view.intent(spec.id), assignment_of(view, spec.id)
+    intent, assignment = view.intent(spec.id), get_group_assignment(view, spec.id)
     under_way = assignment is not None and assignment.phase == "stop" and assignment.cause == "moved"
     if intent.move is None and not under_way:
         raise Refused([error("nothing_to_cancel", where="group", group=spec.name)])

@@ -7,11 +7,11 @@ must be offline, because the move would otherwise stop them.
 from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
-from quorate.control.execution.group_state import assignment_of, is_desired_state_seen, resource_status
+from quorate.control.execution.group_state import get_group_assignment, owner_saw_desired_state, resource_status
 from quorate.control.execution.lookup import find_group, find_resource, guard_desired_state, guard_group
 from quorate.control.execution.names import name_in_use_error
 from quorate.control.groups.requirements import singleton_problems
-from quorate.control.groups.resource_maintenance import maintenance_except
+from quorate.control.groups.resource_maintenance import maintenance_without_resources
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -73,7 +73,10 @@ def move_to_group(
         own = {resource: state for resource, state in source_intent.own_states.items() if resource not in moved_ids}
         fail = {resource: request for resource, request in source_intent.fail.items() if resource not in moved_ids}
         rest = replace(
-            source_intent, own_states=own, fail=fail, resource_maintenance=maintenance_except(source_intent, *moved_ids)
+            source_intent,
+            own_states=own,
+            fail=fail,
+            resource_maintenance=maintenance_without_resources(source_intent, *moved_ids),
         )
         writes.append(put(keys.INTENT_GROUP + source.id, rest))
     if target_intent.persistent_state:
@@ -91,7 +94,7 @@ def move_to_group(
 
 
 def _owner_problems(view: ClusterView, source: GroupSpec, target: GroupSpec) -> list[Problem]:
-    source_assignment, target_assignment = assignment_of(view, source.id), assignment_of(view, target.id)
+    source_assignment, target_assignment = get_group_assignment(view, source.id), get_group_assignment(view, target.id)
     for group in (source, target):
         if fencing_shortfall(view, group.id) is not None:
             return [error("group_stop_unproven", where="group", group=group.name)]
@@ -125,7 +128,7 @@ def _not_offline_problems(view: ClusterView, member: ResourceSpec) -> list[Probl
     if (
         not should_be_online(member, view.intent(member.group))
         and state in STOPPED_STATES
-        and is_desired_state_seen(view, member.group)
+        and owner_saw_desired_state(view, member.group)
     ):
         return []
     wanted = "online" if should_be_online(member, view.intent(member.group)) else "offline"

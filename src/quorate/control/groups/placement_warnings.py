@@ -12,7 +12,7 @@ from quorate.core.view.reasons import format_reason
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, quote_name, suggest_name, warning
-from quorate.model.resources.workload import GroupSpec, is_desired_online
+from quorate.model.resources.workload import GroupSpec, should_group_be_online
 
 
 def placement_warnings(view: ClusterView, spec: GroupSpec) -> tuple[Problem, ...]:
@@ -56,7 +56,12 @@ def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> l
     view = placement_state.view
     known = view.assignments.get(spec.id)
     has_rules = spec.demand or spec.anti_affinity_class_names or spec.affinity_enforced or spec.needs_labels
-    if not has_rules or known is None or known.record.phase != "run" or not is_desired_online(view.intent(spec.id)):
+    if (
+        not has_rules
+        or known is None
+        or known.record.phase != "run"
+        or not should_group_be_online(view.intent(spec.id))
+    ):
         return []
     found = placement_violation(placement_state, spec, known.record.owner)
     if found is None or found.code not in INTER_GROUP_REASON_CODES - CLONE_INSTANCE_REASON_CODES | {"label_missing"}:

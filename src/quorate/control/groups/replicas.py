@@ -6,11 +6,11 @@ The commands only write a request to etcd. The replica's node executes the reque
 from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
-from quorate.control.execution.group_state import assignment_of
+from quorate.control.execution.group_state import get_group_assignment
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.writes import change_group_intent
-from quorate.core.explain.commits import eligible_standbys, standbys_after_pending_changes
+from quorate.core.explain.commits import eligible_standbys, standbys_remaining_eligible
 from quorate.core.explain.remedies import steps_to_bring_node_up
 from quorate.core.explain.replicas import ReplicaDescription, describe_replicas, failing_replicas
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
@@ -46,7 +46,7 @@ def _request(
     group, node = find_group(view, name, problems), find_node(view, request.node, problems, "node")
     if group is None or node is None:
         raise Refused(problems)
-    spec, assignment = replicated_resource(view, group.id), assignment_of(view, group.id)
+    spec, assignment = replicated_resource(view, group.id), get_group_assignment(view, group.id)
     if spec is None:
         raise Refused([error("nothing_replicated", where="group", group=group.name)])
     if assignment is None or not is_primary_running(view, spec):
@@ -59,7 +59,7 @@ def _request(
     if replica.role in {"node_down", "incomplete"}:
         raise Refused([_unavailable_problem(view, group, node.node, replica, change_context.at_s)])
     # The transaction guards the intent, which holds the requests, so of two concurrent ones the second sees the first.
-    left = len(standbys_after_pending_changes(view, spec) - {node.node})
+    left = len(standbys_remaining_eligible(view, spec) - {node.node})
     if node.node in eligible_standbys(view, spec) and left < spec.required_standbys:
         if rebuilds:
             resource = view.resource_name(spec)
@@ -112,7 +112,7 @@ def until_replica_recovered(_: ClusterView, done: ChangeResult) -> WaitCondition
     """Return a wait condition that is met when a restarted or rebuilt replica follows the primary again."""
 
     def check(view: ClusterView) -> WaitOutcome:
-        requests, assignment = view.intent(done.id).replica_requests, assignment_of(view, done.id)
+        requests, assignment = view.intent(done.id).replica_requests, get_group_assignment(view, done.id)
         node, spec = replica_request_node(view, done), replicated_resource(view, done.id)
         status = replica_statuses(view, spec.id).get(node) if spec is not None else None
         replica = _replica_description(view, done.id, node)

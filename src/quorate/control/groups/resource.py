@@ -14,7 +14,7 @@ from quorate.control.execution.change import (
     put,
     with_audit,
 )
-from quorate.control.execution.group_state import assignment_of, resource_status
+from quorate.control.execution.group_state import get_group_assignment, resource_status
 from quorate.control.execution.lookup import (
     find_instance_resource,
     find_or_refuse,
@@ -33,7 +33,7 @@ from quorate.control.groups.requirements import (
     locked_resource_problems,
     resource_start_problems,
 )
-from quorate.control.groups.resource_maintenance import maintenance_except, resource_state_problems
+from quorate.control.groups.resource_maintenance import maintenance_without_resources, resource_state_problems
 from quorate.control.groups.writes import change_group_intent, change_resource_spec
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -102,7 +102,7 @@ def stop_resource(
     )
     if problems:
         raise Refused(problems)
-    own, rest = {**intent.own_states, spec.id: False}, maintenance_except(intent, spec.id)
+    own, rest = {**intent.own_states, spec.id: False}, maintenance_without_resources(intent, spec.id)
     wanted = replace(intent, own_states=own, resource_maintenance=rest)
     return change_group_intent(view, spec, wanted, change_context, "offline")
 
@@ -111,7 +111,7 @@ def fail_resource(view: ClusterView, name: str, change_context: ChangeContext) -
     """Inject a failure into a running resource. The cluster handles and counts it like a real one."""
     spec = find_or_refuse(find_instance_resource, view, name)
     require_single_instance(view, spec)
-    intent, assignment = view.intent(spec.group), assignment_of(view, spec.group)
+    intent, assignment = view.intent(spec.group), get_group_assignment(view, spec.group)
     problems = resource_state_problems(view, spec, frozenset({"online", "starting"}))
     if assignment is None or problems:
         raise Refused(problems)
@@ -182,7 +182,9 @@ def delete_resource(
         fail = {
             resource: request for resource, request in intent.fail.items() if strip_instance_suffix(resource) != spec.id
         }
-        left = replace(intent, own_states=own, fail=fail, resource_maintenance=maintenance_except(intent, spec.id))
+        left = replace(
+            intent, own_states=own, fail=fail, resource_maintenance=maintenance_without_resources(intent, spec.id)
+        )
         writes.append(put(keys.INTENT_GROUP + spec.group, left))
     change = Transaction(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=view.resource_name(spec)))
     return with_audit(change, change_context, "delete", "resource")

@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.disk_conflicts import disk_conflict_problems
-from quorate.control.execution.group_state import assignment_of, resource_instance_to_show, resource_status
+from quorate.control.execution.group_state import get_group_assignment, resource_instance_to_show, resource_status
 from quorate.control.execution.lookup import find_group, find_nodes, find_or_refuse, find_resource, guard_group
 from quorate.control.execution.names import name_in_use_error, name_problems, unusable_type_error
 from quorate.control.execution.per_node_properties import with_canonical_node_names, with_node_names, with_node_numbers
@@ -25,7 +25,7 @@ from quorate.control.groups.dependencies import (
     resolve_start_order,
     resource_cycle_problems,
 )
-from quorate.control.groups.durability import durability_conflicts, durability_problems
+from quorate.control.groups.durability import durability_problems, durability_setting_conflicts
 from quorate.control.groups.replicated_disks import replicated_disk_problems
 from quorate.control.groups.requirements import plaintext_secret_problems, singleton_problems
 from quorate.control.groups.writes import change_resource_spec
@@ -54,10 +54,10 @@ from quorate.model.resources.node_overrides import (
     override_property_name,
     without_overrides,
 )
-from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyValue
+from quorate.model.resources.properties import PropertyApplyMode, PropertyDefinition, PropertyForm, PropertyValue
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 from quorate.model.resources.resource_type import (
-    NEVER_MS,
+    UINT32_MAX,
     Manifest,
     ResourceClass,
     TypeCharacteristic,
@@ -78,7 +78,7 @@ _REPLICA_DEFAULTS: Final[dict[str, PropertyValue]] = {
 }
 
 
-def validate_with_type(
+def validate_type_properties(
     types: TypeCatalogue,
     name: str,
     type_name: str,
@@ -182,7 +182,7 @@ def create_resource(
         starts_after=after,
     )
     defaults = {name: value for name, value in type_defaults(manifest).items() if name not in values}
-    spec = with_type_requirements(replace(plain, **{**defaults, **to_record_fields(RESOURCE_SCHEMA, values)}), manifest)
+    spec = with_manifest_fields(replace(plain, **{**defaults, **to_record_fields(RESOURCE_SCHEMA, values)}), manifest)
     spec = with_secrets(spec, _non_empty(secret_values(manifest, request.properties)), change_context)
     problems += replicated_disk_problems(view, None, spec)
     if in_use := _in_use_problems(view, manifest, spec) + disk_conflict_problems(view, types, spec):
@@ -430,7 +430,7 @@ def _read_common(
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
     """Parse the properties that all resource types share, such as timeouts. Return the values and the problems.
 
-    None selects the resource type's default. For a poll interval, `NEVER_MS` also selects the default.
+    None selects the resource type's default. For a poll interval, `UINT32_MAX` also selects the default.
     """
     values, problems = parse_common_properties(RESOURCE_SCHEMA, given, "common")
     defaults = type_defaults(manifest) if manifest else {}
@@ -440,7 +440,7 @@ def _read_common(
         if value is None and (d := find_common_property(RESOURCE_PROPERTIES, name))
     }
     for name, value in defaults.items():
-        if name in reset or (name.endswith("_poll_interval_ms") and values.get(name) == NEVER_MS):
+        if name in reset or (name.endswith("_poll_interval_ms") and values.get(name) == UINT32_MAX):
             values[name] = value
     return values, problems
 
@@ -456,11 +456,11 @@ def validate_resource_spec(spec: ResourceSpec, manifest: Manifest | None) -> lis
         problems += plaintext_secret_problems(manifest, spec, spec.name)
         actions = ("already_running_action", "embedded_failure_action")
         problems += _unsupported_action_problems(manifest, {name: getattr(spec, name) for name in actions})
-        problems += _loss_problems(manifest, spec.acceptable_loss) + durability_conflicts(manifest, spec)
+        problems += _loss_problems(manifest, spec.acceptable_loss) + durability_setting_conflicts(manifest, spec)
     return problems
 
 
-def with_type_requirements(spec: ResourceSpec, manifest: Manifest) -> ResourceSpec:
+def with_manifest_fields(spec: ResourceSpec, manifest: Manifest) -> ResourceSpec:
     """Return the resource spec with its read-only fields copied from the resource type's manifest."""
     every = manifest.has(TypeCharacteristic.DELETE_REQUIRES_ALL_NODES)
     return replace(
@@ -502,7 +502,7 @@ def _owner_removed_problems(view: ClusterView, spec: ResourceSpec, owners: tuple
     if instances := view.instances.get(spec.group):
         named = (view.resources.get(instance_id(spec.id, node)) for node in sorted(instances))
         return [one for known in named if known for one in _owner_removed_problems(view, known.record, owners)]
-    assignment = assignment_of(view, spec.group)
+    assignment = get_group_assignment(view, spec.group)
     if assignment is None or not owners or assignment.owner in owners:
         return []
     if resource_status(view, spec).state in STOPPED_STATES:
@@ -518,13 +518,13 @@ def _owner_removed_problems(view: ClusterView, spec: ResourceSpec, owners: tuple
 def _delayed_change_warnings(
     view: ClusterView, manifest: Manifest, before: ResourceSpec, after: ResourceSpec
 ) -> list[Problem]:
-    assignment = assignment_of(view, after.group)
+    assignment = get_group_assignment(view, after.group)
     owner = str(assignment.owner) if assignment is not None else ""
     old, new = effective_values(before.properties, owner), effective_values(after.properties, owner)
     waiting = [
         definition.name
         for definition in manifest.properties
-        if definition.takes_effect is ApplyTime.NEXT_ONLINE
+        if definition.takes_effect is PropertyApplyMode.NEXT_ONLINE
         and (old.get(definition.name), before.secrets.get(definition.name))
         != (new.get(definition.name), after.secrets.get(definition.name))
     ]

@@ -7,7 +7,7 @@ resource stops for another reason, it is restarted as usual. A move, a failover 
 from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
-from quorate.control.execution.group_state import assignment_of, resource_status
+from quorate.control.execution.group_state import get_group_assignment, resource_status
 from quorate.control.execution.lookup import find_instance_resource
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.groups.clone_instances import require_single_instance
@@ -36,7 +36,7 @@ def set_resource_maintenance(
         problems += _maintenance_precondition_problems(view, spec, change_context.types)
     if problems:
         raise Refused(problems)
-    intent, assignment = view.intent(spec.group), assignment_of(view, spec.group)
+    intent, assignment = view.intent(spec.group), get_group_assignment(view, spec.group)
     maintenance_records = dict(resources_in_maintenance(view, spec.group, change_context.at_s))
     if request.on and assignment is not None:
         maintenance_records[spec.id] = ResourceMaintenance(
@@ -63,7 +63,7 @@ def _maintenance_precondition_problems(view: ClusterView, spec: ResourceSpec, ty
 
 def resource_state_problems(view: ClusterView, spec: ResourceSpec, states: frozenset[ResourceState]) -> list[Problem]:
     """Return a problem if the resource is not in one of `states`, or if its group is moving to another node."""
-    assignment, state = assignment_of(view, spec.group), resource_status(view, spec).state
+    assignment, state = get_group_assignment(view, spec.group), resource_status(view, spec).state
     if assignment is not None and assignment.is_moving:
         return [error("resource_leaves_node", where="resource", resource=view.resource_name(spec))]
     if assignment is not None and state in states:
@@ -83,6 +83,6 @@ def describe_maintenance(maintenance: Maintenance) -> str:
     return f"by {maintenance.author}: {maintenance.reason}"
 
 
-def maintenance_except(intent: GroupIntent, *resources: str) -> dict[str, ResourceMaintenance]:
+def maintenance_without_resources(intent: GroupIntent, *resources: str) -> dict[str, ResourceMaintenance]:
     """Return a group's per-resource maintenance records, leaving out those of the given resources."""
     return {resource: one for resource, one in intent.resource_maintenance.items() if resource not in resources}

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
-from quorate.control.execution.group_state import assignment_of, resource_status
+from quorate.control.execution.group_state import get_group_assignment, resource_status
 from quorate.control.execution.lookup import find_group_or_instance, find_instance_resource, find_or_refuse
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.clone_instances import require_single_instance
@@ -16,7 +16,7 @@ from quorate.control.groups.group import start_group, start_on_owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import locked_resource_problems, resource_start_problems
 from quorate.control.groups.resource import resource_and_dependents, start_resource
-from quorate.control.groups.resource_maintenance import maintenance_except, resource_state_problems
+from quorate.control.groups.resource_maintenance import maintenance_without_resources, resource_state_problems
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -69,7 +69,11 @@ def _restart(
     """Build the restart request. Raises Refused if an affected resource could not start again."""
     require_single_instance(view, about)
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
-    intent, assignment, members = view.intent(group.id), assignment_of(view, group.id), view.resources_of[group.id]
+    intent, assignment, members = (
+        view.intent(group.id),
+        get_group_assignment(view, group.id),
+        view.resources_of[group.id],
+    )
     running = [one for one in resources.values() if _is_running(view, one)]
     affected = {one.id: one for spec in running for one in resource_and_dependents(spec, members)}
     problems = [*start_on_owner_problems(view, group), *maintenance_problems(view, group, change_context.at_s)]
@@ -85,7 +89,7 @@ def _restart(
         intent,
         fail={**intent.fail, **{one.id: request for one in running}},
         clear_failures=intent.clear_failures + 1,
-        resource_maintenance=maintenance_except(intent, *affected),
+        resource_maintenance=maintenance_without_resources(intent, *affected),
     )
     return change_group_intent(view, about, wanted, change_context, "restart", operation=own)
 
@@ -100,10 +104,10 @@ def until_restarted(online: Callable[[str], WaitCondition]) -> Callable[[Cluster
     def until(before: ClusterView, done: ChangeResult) -> WaitCondition:
         is_online = online(done.id)
         group = before.resources[done.id].record.group if done.id in before.resources else done.id
-        first = assignment_of(before, group)
+        first = get_group_assignment(before, group)
 
         def check(view: ClusterView) -> WaitOutcome:
-            assignment, members = assignment_of(view, group), view.resources_of.get(group, {})
+            assignment, members = get_group_assignment(view, group), view.resources_of.get(group, {})
             is_restart = any(request.id == done.operation for request in view.intent(group).fail.values())
             if is_restart and first is not None and assignment is not None and assignment.owner != first.owner:
                 return "failed"

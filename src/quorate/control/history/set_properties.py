@@ -49,7 +49,7 @@ def validate_resource_properties(
     This can take seconds, so run it in a thread.
     """
     return {
-        name: resource_writing.validate_with_type(types, spec.name, spec.type, given, spec)
+        name: resource_writing.validate_type_properties(types, spec.name, spec.type, given, spec)
         for name, spec, given in resource_property_changes(view, types, request)
     }
 

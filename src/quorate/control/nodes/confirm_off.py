@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.lookup import find_node, find_or_refuse
-from quorate.core.authority.step_context import attestation_of
+from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.fencing.required_proof import groups_needing_fencing
 from quorate.core.network.blocked_heartbeats import possibly_down_nodes
 from quorate.core.view.cluster_view import ClusterView
@@ -54,7 +54,7 @@ def confirm_node_off(
     if record.state == "down":  # the node's lease expired, but groups require a stronger proof
         wanted = replace(record, proof="confirmed", attestation=attestation)
         detail = f"incarnation {record.incarnation}, already declared down"
-    elif attestation_of(record) is not None or record.suspicion is None:
+    elif power_off_attestation_of(record) is not None or record.suspicion is None:
         return no_change(replace(done, changed=False))
     else:
         wanted = replace(record, suspicion=replace(record.suspicion, attestation=attestation))

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
-from quorate.control.execution.group_state import assignment_of
+from quorate.control.execution.group_state import get_group_assignment
 from quorate.control.execution.lookup import find_node, find_or_refuse, find_resource
 from quorate.control.execution.read_context import ReadContext, cache_freshness, format_rfc3339
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
@@ -32,7 +32,7 @@ def build_drill(view: ClusterView, request: NewDrill, change_context: ChangeCont
     node, resource = 0, ""
     if request.kind == "crash":
         spec = find_or_refuse(find_resource, view, request.target)
-        assignment = assignment_of(view, spec.group)
+        assignment = get_group_assignment(view, spec.group)
         node, resource = assignment.owner if assignment is not None else 0, spec.id
     else:
         node = find_or_refuse(find_node, view, request.target).node

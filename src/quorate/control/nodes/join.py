@@ -227,7 +227,7 @@ def _recent_eviction_problems(view: ClusterView, cluster: ClusterSpec, at_s: flo
         return []
     return [
         error(
-            "add_evict_delay",  # the client knows this code as JOIN_AFTER_EVICTION_CODE
+            "add_evict_delay",  # the client knows this code as JOIN_TOO_SOON_ERROR_CODE
             where="cluster.add_evict_delay_s",
             node=last.name,
             at=last.at,

@@ -13,11 +13,11 @@ from quorate.control.execution.names import name_in_use_error, name_problems, up
 from quorate.control.groups.durability import specs_after_node_rename
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.membership.etcd_versions import installed_etcd_problems
-from quorate.core.membership.versions import software_of
+from quorate.core.membership.versions import reported_software
 from quorate.core.placement.state import node_obstacle
 from quorate.core.quorum.quorum_health import can_renew_without_store, keeps_quorum_without, surviving_voters
-from quorate.core.quorum.vote_of_stopping_node import must_give_up_vote
-from quorate.core.quorum.votes import majority_of
+from quorate.core.quorum.vote_of_stopping_node import stop_requires_vote_removal
+from quorate.core.quorum.votes import majority_size
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason
 from quorate.model import keys
@@ -151,7 +151,7 @@ def stop_node(view: ClusterView, name: str, change_context: ChangeContext) -> Tr
 def restart_node(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Stop a node cleanly, and restart it with the version that is installed on its machine."""
     node = _find_running_node(view, name)
-    if not software_of(view, node.node).can_restart:
+    if not reported_software(view, node.node).can_restart:
         raise Refused([error("node_cannot_restart", where="node", node=node.name)])
     if view.node_intent(node.node).stopping and not view.node_intent(node.node).restarting:
         raise Refused([error("node_stopping", where="node", node=node.name)])
@@ -197,10 +197,10 @@ def _vote_loss_warnings(view: ClusterView, node: NodeSpec) -> tuple[Problem, ...
     """Warn if the cluster loses quorum when the node stops. The stop is still allowed (behaviours 02 §7.4)."""
     voters = view.authority.voters
     left = voters & surviving_voters(view, {node.node})  # the remaining voters, including the quorum resource
-    majority = majority_of(len(voters))
+    majority = majority_size(len(voters))
     if node.node not in voters or len(left) >= majority or keeps_quorum_without(view, {node.node}):
         return ()
-    if must_give_up_vote(view, node.node):
+    if stop_requires_vote_removal(view, node.node):
         return (warning("no_spare_vote_after_stop", where="node", node=node.name),)
     name, others = node.name, view.authority.up().keys() - {node.node}
     if not can_renew_without_store(view, others):

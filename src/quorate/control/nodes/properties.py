@@ -12,7 +12,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.group_state import removed_label_problems
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_problems
-from quorate.core.quorum.votes import failure_tolerance, majority_of
+from quorate.core.quorum.votes import failure_tolerance, majority_size
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import domain_path, fault_domains
 from quorate.model import keys
@@ -80,7 +80,7 @@ def vote_removal_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
     minimum: int | None = None
     for voters in (settled, settled | pending):
         left = {voter for voter in voters - {node.node} if voter not in view.nodes or voter in nodes_with_weight}
-        if not left or len(left & up) < majority_of(len(left)):
+        if not left or len(left & up) < majority_size(len(left)):
             return [error("store_would_lose_majority", where=where, node=node.name)]
         further = failure_tolerance(left, up)
         minimum = further if minimum is None else min(minimum, further)

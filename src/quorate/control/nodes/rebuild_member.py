@@ -16,7 +16,7 @@ from quorate.control.groups.writes import change_node_intent
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.quorum.light_witness_view import may_continue_alone
 from quorate.core.quorum.quorum_health import voter_name
-from quorate.core.quorum.votes import majority_of
+from quorate.core.quorum.votes import majority_size
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -57,7 +57,7 @@ def _problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem
         found.append(error("member_serves", where="node", override="--force", node=node.name))
     others = view.authority.voters - {node.node}
     serving = view.voters_up() - {node.node}
-    needed = max(majority_of(len(view.authority.voters)), majority_of(len(others))) if others else 1
+    needed = max(majority_size(len(view.authority.voters)), majority_size(len(others))) if others else 1
     can_leave = not view.quorum_spec.kind and node.node in view.voters_up()
     if len(others) == 1 and (can_leave or may_continue_alone(view, min(others))):
         needed = 1  # the other voter has all data; it removes this vote with this member, or with a light witness

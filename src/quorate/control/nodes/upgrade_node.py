@@ -11,7 +11,7 @@ from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.writes import change_node_intent, guard_node_intent
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.upgrade_order import pending_upgrade
-from quorate.core.membership.versions import software_of
+from quorate.core.membership.versions import reported_software
 from quorate.core.timings.member_timings import has_majority_without
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
@@ -46,9 +46,9 @@ def until_node_upgraded(node: int) -> WaitCondition:
             return "failed"
         if pending_upgrade(view, node):
             return "pending"
-        if software_of(view, node).etcd.restarts:
+        if reported_software(view, node).etcd.restarts:
             return "failed" if (status := view.store_member_status(node)) is not None and status.fails else "pending"
-        return "failed" if software_of(view, node).upgrade_problem else "done"
+        return "failed" if reported_software(view, node).upgrade_problem else "done"
 
     return check
 
@@ -57,7 +57,7 @@ def upgrade_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each node whose upgrade failed, or that does not run the installed etcd version."""
     found = []
     for node in sorted(view.authority.up() & view.nodes.keys()):
-        if why := software_of(view, node).upgrade_problem:
+        if why := reported_software(view, node).upgrade_problem:
             name = view.nodes[node].record.name
             found.append(warning("node_not_upgraded", where=f"node.{name}", node=name, why=why))
         found += installed_etcd_problems(view, node) or _previous_etcd_warnings(view, node)
@@ -65,7 +65,7 @@ def upgrade_problems(view: ClusterView) -> list[Problem]:
 
 
 def _previous_etcd_warnings(view: ClusterView, node: int) -> list[Problem]:
-    spec, etcd = view.nodes[node].record, software_of(view, node).etcd
+    spec, etcd = view.nodes[node].record, reported_software(view, node).etcd
     if not spec.votes or etcd.restarts or not etcd.running or etcd.installed in {"", etcd.running}:
         return []
     verb = "upgrade" if has_majority_without(view, node) else "restart"

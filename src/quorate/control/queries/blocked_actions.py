@@ -8,12 +8,12 @@ from __future__ import annotations
 from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.local_time import format_local_time
-from quorate.core.eligibility.unit_control import clean_stop_reason
+from quorate.core.eligibility.unit_control import kill_unsafe_reason
 from quorate.core.failover.orphaned_resources import misplaced_resources
 from quorate.core.fencing.available_proof import missing_secrets, nodes_needing_manual_fencing
 from quorate.core.fencing.required_proof import fencing_shortfall, required_proof_level
 from quorate.core.group_run.unmanaged import unmanaged_report_problems, unmanaged_servers_status
-from quorate.core.membership.expulsion_limit import expulsion_budget
+from quorate.core.membership.expulsion_limit import node_down_rate_limit
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name, proof_sentence
 from quorate.model.problems import Problem, error, warning
@@ -23,7 +23,7 @@ from quorate.model.text.formatting import join_names, pluralize
 
 def suspended_failover_problems(context: ReadContext) -> list[Problem]:
     """Return a problem if the cluster has suspended failover, because it has declared too many nodes down."""
-    found = expulsion_budget(context.view, context.wall_time_s())
+    found = node_down_rate_limit(context.view, context.wall_time_s())
     if found is None or found.remaining_expulsions:
         return []
     return [
@@ -65,7 +65,7 @@ def pending_fencing_problems(view: ClusterView) -> list[Problem]:
                 found += [
                     warning("unit_requires_proof", where=where, unit=unit_name_of_type(spec.type), reason=why)
                     for spec in view.resources_of.get(group, {}).values()
-                    if (why := clean_stop_reason(view, spec))
+                    if (why := kill_unsafe_reason(view, spec))
                 ]
             else:
                 found.append(warning("fence_device_missing", where=where, group=name, nodes=nodes))

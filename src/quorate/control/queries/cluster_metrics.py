@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from prometheus_client.core import GaugeMetricFamily, Metric
 
 from quorate.control.execution.context import Context
-from quorate.control.execution.group_state import assignment_of, state_of_group, state_of_resource
+from quorate.control.execution.group_state import get_group_assignment, state_of_group, state_of_resource
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.objects import node_state
 from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
@@ -105,7 +105,7 @@ def _availability(view: ClusterView, wall_s: float, *, has_lease: bool) -> Metri
     for group, known in view.stored_groups.items():
         cause = interruption_cause(view, group, wall_s)
         if cause not in EXCLUDED_DOWNTIME_CAUSES:
-            assignment = assignment_of(view, group)
+            assignment = get_group_assignment(view, group)
             is_suspended = assignment is not None and assignment.owner in view.lapsed_nodes
             found.add_metric((known.record.name,), cause is None and has_lease and not is_suspended)
     return found
@@ -182,7 +182,7 @@ def _states(context: ReadContext, only_nodes: frozenset[int] | None) -> Iterator
     for group, known in view.groups.items():
         if known.record.is_cloned and view.instances.get(group):
             continue  # each instance has its own series, with the group's name and its node as the owner
-        name, assignment = view.group_name(strip_instance_suffix(group)), assignment_of(view, group)
+        name, assignment = view.group_name(strip_instance_suffix(group)), get_group_assignment(view, group)
         owner = names.get(assignment.owner, "") if assignment is not None else ""
         if only_nodes is not None and not owner:
             continue

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from quorate.control.execution.group_state import (
-    assignment_of,
+    get_group_assignment,
     resource_instance_to_show,
     state_of_group,
     state_of_resource,
@@ -59,7 +59,7 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
     found = explain_group(context.view, spec.id, decision_time_now(context))
     state = state_of_group(context.view, spec.id)
     headline, earlier = _group_headline(context.view, spec.id, found, state)
-    is_moving = (assignment := assignment_of(context.view, spec.id)) is not None and assignment.phase == "stop"
+    is_moving = (assignment := get_group_assignment(context.view, spec.id)) is not None and assignment.phase == "stop"
     findings = () if is_moving and len(found.why_not_running) == 1 else found.findings  # the headline covers the move
     return GroupExplanation(
         as_of=cache_freshness(context),
@@ -92,7 +92,7 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
 def _group_headline(
     view: ClusterView, group: str, found: GroupStateExplanation, state: GroupState
 ) -> tuple[str, tuple[str, ...]]:
-    name, owner, assignment = found.group, found.owner_name, assignment_of(view, group)
+    name, owner, assignment = found.group, found.owner_name, get_group_assignment(view, group)
     arrival = f", {found.arrival}" if found.arrival else ""
     if found.running and view.groups[group].record.is_cloned:
         return f"{name} runs on {found.arrival}.", ()
@@ -161,7 +161,7 @@ def explain_resource_view(context: ReadContext, name: str) -> ResourceExplanatio
     """Explain why a resource is in its state. Raises Refused if there is no such resource."""
     spec = resource_instance_to_show(context.view, find_or_refuse(find_instance_resource, context.view, name))
     found = explain_resource(context.view, spec, decision_time_now(context))
-    state, assignment = state_of_resource(context.view, spec), assignment_of(context.view, spec.group)
+    state, assignment = state_of_resource(context.view, spec), get_group_assignment(context.view, spec.group)
     is_placed = assignment is not None and context.view.owner_is_up(assignment) and state != "offline"
     on = f" on {node_name(context.view, assignment.owner)}" if assignment is not None and is_placed else ""
     headline = f"{found.resource} of group {found.group} {'runs' if state == 'online' else state_phrase(state)}{on}"

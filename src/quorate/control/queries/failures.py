@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, Literal
 
-from quorate.control.execution.group_state import assignment_of, display_status, resource_instance_to_show
+from quorate.control.execution.group_state import display_status, get_group_assignment, resource_instance_to_show
 from quorate.control.groups.resource_maintenance import describe_maintenance
-from quorate.control.local_time import decision_time_at, format_at_time
+from quorate.control.local_time import decision_time_at, format_time_suffix
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.health_check import describe_check_state, health_check_warnings
@@ -51,7 +51,7 @@ MAX_GROUPS_TO_DIAGNOSE: Final = 20
 
 def failure_counts(view: ClusterView, resource: ResourceSpec) -> FailureCounts:
     """Return the failures of a resource on its owner and on all other nodes, since the counts were last cleared."""
-    assignment, valid = assignment_of(view, resource.group), view.intent(resource.group).clear_failures
+    assignment, valid = get_group_assignment(view, resource.group), view.intent(resource.group).clear_failures
     here = elsewhere = 0
     for node, report in view.group_statuses(resource.group):
         status = report.resources.get(resource.id)
@@ -139,7 +139,7 @@ def _pending_change_warnings(view: ClusterView, resource: ResourceSpec, status: 
 def _restart_warnings(
     view: ClusterView, resource: ResourceSpec, status: ResourceStatus, wall_s: float
 ) -> list[Problem]:
-    assignment, period_s = assignment_of(view, resource.group), resource.restart_period_ms / 1000
+    assignment, period_s = get_group_assignment(view, resource.group), resource.restart_period_ms / 1000
     is_recent = not period_s or wall_s - status.failed_at_s < period_s
     if assignment is None or status.state != "online" or status.completed_restarts < 2 or not is_recent:
         return []
@@ -150,7 +150,7 @@ def _restart_warnings(
             resource=view.resource_name(resource),
             times=format_repeat_count(status.completed_restarts),
             node=node_name(view, assignment.owner),
-            at=format_at_time(view, wall_s, status.failed_at_s),
+            at=format_time_suffix(view, wall_s, status.failed_at_s),
             detail=status.last_failure or "no details",
         )
     ]
@@ -201,10 +201,10 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
     statuses = [display_status(view, spec) for spec in view.resources_of[group.id].values()]
     failed, on = [one for one in statuses if one.state in FAILED_STATES], f" on {group.owner}"
     if failed and all(one.restart_at_s for one in failed):
-        at = format_at_time(view, wall_s, max(one.restart_at_s for one in failed))
+        at = format_time_suffix(view, wall_s, max(one.restart_at_s for one in failed))
         return [error("group_waits_for_restart", where=where, group=group.name, on=on, at=at, why=why)]
     retry_at_s = min((one.retry_at_s for one in failed if one.retry_at_s), default=0.0)
-    retry = f"the cluster tries again{format_at_time(view, wall_s, retry_at_s)}; " if retry_at_s else ""
+    retry = f"the cluster tries again{format_time_suffix(view, wall_s, retry_at_s)}; " if retry_at_s else ""
     return [error("group_failed", where=where, group=group.name, on=on, why=why, retry=retry)]
 
 

@@ -17,7 +17,7 @@ from quorate.core.forecast.simulate import BlockedGroup, ForecastStep, Predictio
 from quorate.core.group_run.durations import estimate_downtime_ms, last_durations
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import fault_domains, nodes_in_domain
-from quorate.core.view.reasons import cause_sentence, format_reason, node_name
+from quorate.core.view.reasons import describe_assignment_cause, format_reason, node_name
 from quorate.model.base import replace
 from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS
 from quorate.model.problems import Problem, Refused, error
@@ -217,7 +217,7 @@ def _preview_with_names(
             source=node(step.source),
             target=node(step.target),
             why=(
-                *((cause_sentence(step.cause),) if step.cause and step.what != "stay" else ()),
+                *((describe_assignment_cause(step.cause),) if step.cause and step.what != "stay" else ()),
                 *(format_reason(changed_view, reason) for reason in step.reasons),
             ),
             reason_data=data(step.reasons),

@@ -9,7 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import assert_never
 
-from quorate.control.execution.group_state import assignment_of, display_status, state_of_group, state_of_resource
+from quorate.control.execution.group_state import (
+    display_status,
+    get_group_assignment,
+    state_of_group,
+    state_of_resource,
+)
 from quorate.control.execution.lookup import (
     find_group_or_instance,
     find_instance_resource,
@@ -23,18 +28,18 @@ from quorate.control.execution.read_context import ReadContext, TypedReadContext
 from quorate.control.groups.group_sets import group_or_set_name
 from quorate.control.groups.resource_definition import type_defaults
 from quorate.control.queries.failures import failure_counts, resource_flags, sum_of_failures
-from quorate.core.authority.step_context import attestation_of
+from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.health_check import describe_check_state
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.failover_limits import failovers_since_reset
 from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.membership.admission_rules import is_quarantine_overridden
-from quorate.core.membership.quarantine import failures_of, quarantine_of
-from quorate.core.membership.versions import software_of
+from quorate.core.membership.quarantine import node_failure_history, quarantine_of
+from quorate.core.membership.versions import reported_software
 from quorate.core.network.blocked_heartbeats import possibly_down_nodes
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.reasons import cause_sentence, format_reason, node_name
+from quorate.core.view.reasons import describe_assignment_cause, format_reason, node_name
 from quorate.model.base import field_values, replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, to_property_values
@@ -103,7 +108,7 @@ def _owns_groups(view: ClusterView, node: int) -> bool:
 
 
 def _attestation(record: MemberRecord) -> str:
-    attestation = record.attestation or attestation_of(record)
+    attestation = record.attestation or power_off_attestation_of(record)
     if attestation is None:
         return ""
     return f"{attestation.kind} by {attestation.by} at {attestation.at}" + (
@@ -144,13 +149,13 @@ def to_node_view(context: ReadContext, node: int, *, with_defaults: bool = False
         proof=member.record.proof if member and down else "",
         attestation=_attestation(member.record) if member else "",
         suspected=member is not None and not down and member.record.suspicion is not None,
-        version=software_of(view, node).version,
-        release=software_of(view, node).release,
-        lowest_release=software_of(view, node).lowest_release,
-        etcd=software_of(view, node).etcd.running,
-        installed_etcd=software_of(view, node).etcd.installed,
+        version=reported_software(view, node).version,
+        release=reported_software(view, node).release,
+        lowest_release=reported_software(view, node).lowest_release,
+        etcd=reported_software(view, node).etcd.running,
+        installed_etcd=reported_software(view, node).etcd.installed,
         quarantined_until=format_rfc3339(kept_out.until_s) if kept_out is not None else "",
-        failures=len(failures_of(view, node).failures),
+        failures=len(node_failure_history(view, node).failures),
         capacity=spec.capacity,
         free_capacity={name: amount - used.get(name, 0) for name, amount in spec.capacity.items()},
         processes=dict(context.processes()) if node == context.node else {},
@@ -163,7 +168,7 @@ def to_node_view(context: ReadContext, node: int, *, with_defaults: bool = False
 def to_resource_view(view: ClusterView, spec: ResourceSpec) -> ResourceView:
     """Return the state and the settings of one resource."""
     status = display_status(view, spec)
-    assignment = assignment_of(view, spec.group)
+    assignment = get_group_assignment(view, spec.group)
     members = view.resources_of.get(spec.group, {})
     group = view.groups.get(spec.group)
     named = {
@@ -226,7 +231,7 @@ def to_reason_views(view: ClusterView, reasons: Iterable[Reason]) -> tuple[Reaso
 def to_group_view(view: ClusterView, group: str, *, with_defaults: bool = False) -> GroupView:
     """Return the state and the settings of one group, with its resources."""
     spec = view.groups[group].record
-    assignment = assignment_of(view, group)
+    assignment = get_group_assignment(view, group)
     members = sorted(view.resources_of.get(group, {}).values(), key=lambda resource: resource.name)
     leaving = assignment is not None and assignment.is_moving
     preferred = tuple(node_name(view, node) for node in spec.preferred_owners)
@@ -242,7 +247,7 @@ def to_group_view(view: ClusterView, group: str, *, with_defaults: bool = False)
         since=format_rfc3339(assignment.at_s) if assignment and assignment.at_s else "",
         moving_to=node_name(view, assignment.to) if assignment and leaving else "",
         assignment=assignment.number if assignment else 0,
-        cause=cause_sentence(assignment.cause) if assignment else "",
+        cause=describe_assignment_cause(assignment.cause) if assignment else "",
         reasons=tuple(reason.text for reason in reasons),
         reason_data=reasons,
         preferred_owners=preferred,

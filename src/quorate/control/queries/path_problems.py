@@ -16,7 +16,7 @@ from quorate.core.network.blocked_heartbeats import (
     one_way_peers,
     possibly_down_nodes,
 )
-from quorate.core.network.network_state import adapter_of
+from quorate.core.network.network_state import find_network_adapter
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
 from quorate.model.problems import Problem, error, warning
@@ -91,7 +91,9 @@ def _strict_rp_filter_warnings(view: ClusterView) -> list[Problem]:
     strict = []
     for node, known in sorted(view.nodes.items()):
         own = known.record.addresses
-        cards = [adapter_of(view, node, network, own[network.name]) for network in networks if network.name in own]
+        cards = [
+            find_network_adapter(view, node, network, own[network.name]) for network in networks if network.name in own
+        ]
         if len(cards) > 1 and any(card and card.strict_source_check for card in cards):
             strict.append(node)
     return [warning("strict_source_check", where="cluster", nodes=_names(view, strict))] if strict else []

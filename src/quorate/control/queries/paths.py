@@ -12,7 +12,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import cache_freshness
 from quorate.core.authority.heartbeat_intervals import HeartbeatSettings, Locality, locality_of
 from quorate.core.authority.timings import HeartbeatTiming
-from quorate.core.network.discovery import heartbeat_settings_of, locations_of, networks_without_heartbeats
+from quorate.core.network.discovery import heartbeat_settings_of, networks_without_heartbeats, node_locations
 from quorate.core.network.paths import PathState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -34,7 +34,7 @@ def running_peers(context: Context) -> tuple[NodeSpec, ...]:
     return tuple(k.record for n, k in sorted(context.view.nodes.items()) if n in up and n != context.node)
 
 
-def path_matrix(context: Context, reported: Iterable[NodeHeartbeatPaths]) -> HeartbeatPathMatrix:
+def build_path_matrix(context: Context, reported: Iterable[NodeHeartbeatPaths]) -> HeartbeatPathMatrix:
     """Return the heartbeat connectivity between all nodes that are up, for each network.
 
     `reported` contains the responses of other nodes. The paths of nodes that did not respond come from the store.
@@ -72,7 +72,7 @@ def _path(view: ClusterView, receiver: int, path: PathState) -> HeartbeatPathVie
 
 def _heartbeat_interval(view: ClusterView, one: int, other: int) -> tuple[Locality, HeartbeatTiming]:
     specs = [view.nodes[node].record for node in (one, other) if node in view.nodes]
-    locations = locations_of(specs, networks_without_heartbeats(view))
+    locations = node_locations(specs, networks_without_heartbeats(view))
     distance: Locality = locality_of(locations[one], locations[other]) if len(locations) > 1 else "same_subnet"
     settings = heartbeat_settings_of(view.cluster.record) if view.cluster else HeartbeatSettings()
     return distance, settings.timings(distance).pace

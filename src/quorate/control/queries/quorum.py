@@ -11,7 +11,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_nodes
 from quorate.control.execution.read_context import cache_freshness, cluster_not_formed_error
 from quorate.control.execution.wait import are_votes_settled
-from quorate.control.queries.stale_data import STORE_OUTAGE_CODES
+from quorate.control.queries.stale_data import STORE_OUTAGE_PROBLEM_CODES
 from quorate.core.quorum.light_witness_view import light_witness_problem, witness_record_holder
 from quorate.core.quorum.quorum_health import (
     QUORUM_RESOURCE_NAME,
@@ -23,7 +23,7 @@ from quorate.core.quorum.quorum_health import (
     quorum_summary,
     voter_name,
 )
-from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS
+from quorate.core.quorum.votes import LIGHT_WITNESS_VOTER_COUNT
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, Refused, error, warning
@@ -31,10 +31,10 @@ from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QUOR
 from quorate.model.text.formatting import join_names
 from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse, VoterView
 
-QUORUM_MODEL_NUMBERS: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}
+WSFC_QUORUM_MODEL_NUMBERS: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}
 """The number that Windows Server failover clusters use for each quorum model (QU-31)."""
 
-STALE_DATA_PROBLEM_CODES: Final = STORE_OUTAGE_CODES | {"light_witness_waits"}
+STALE_DATA_PROBLEM_CODES: Final = STORE_OUTAGE_PROBLEM_CODES | {"light_witness_waits"}
 
 
 def show_quorum(context: Context) -> QuorumView:
@@ -52,7 +52,7 @@ def show_quorum(context: Context) -> QuorumView:
     return QuorumView(
         as_of=cache_freshness(context),
         model=spec.model,
-        type=2 if spec.kind == "witness" and spec.model != "node_majority" else QUORUM_MODEL_NUMBERS[spec.model],
+        type=2 if spec.kind == "witness" and spec.model != "node_majority" else WSFC_QUORUM_MODEL_NUMBERS[spec.model],
         kind=spec.kind,
         path=spec.path,
         holder=node_name(view, holder) if holder else "",
@@ -145,7 +145,7 @@ def _describe_light_witness(view: ClusterView) -> list[str]:
     if trouble:
         return [f"The light witness at {spec.path} cannot help now: {trouble}."]
     possible_voters = [node for node, known in view.nodes.items() if known.record.weight]
-    if len(possible_voters) > LIGHT_WITNESS_VOTERS and view.authority.up().keys() >= set(possible_voters):
+    if len(possible_voters) > LIGHT_WITNESS_VOTER_COUNT and view.authority.up().keys() >= set(possible_voters):
         more = f"{len(possible_voters)} nodes may vote and are up, so the cluster needs no witness."
         return [*_light_pair(view), f"{more} Let all of them vote with `quorate quorum set node_majority`."]
     return _light_pair(view)

@@ -28,7 +28,7 @@ from quorate.model.text.formatting import join_names
 from quorate.schema.preflight import PreflightCheckView, ResourcePreflightRequest, ResourcePreflightResponse
 
 MAX_NODES_IN_MESSAGE: Final = 5
-NEGATED_VERB_PHRASES: Final = {
+PHRASE_NEGATIONS: Final = {
     " there is a ": " there is no ",
     " there is an ": " there is no ",
     " is ": " is not ",
@@ -148,7 +148,7 @@ def _merge_check_results(results: Mapping[str, NodeCheck], responders: _Responde
 
 def _negated(sentence: str, not_on: str, fails_on: str) -> str:
     """Reword a check's description as a failure: "there is no X on <not_on>", or "... fails on <fails_on>"."""
-    for verb, negated in NEGATED_VERB_PHRASES.items():
+    for verb, negated in PHRASE_NEGATIONS.items():
         if verb in f" {sentence} ":
             return f"{f' {sentence} '.replace(verb, negated, 1).strip()} on {not_on}"
     return f'the check "{sentence}" fails on {fails_on}'

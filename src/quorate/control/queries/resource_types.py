@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.control.execution.names import unknown_name_error, unusable_type_error
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.core.eligibility.missing_types import type_report, type_version_skew
+from quorate.core.eligibility.missing_types import resource_types_report, type_version_skew
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, Refused, warning
@@ -23,7 +23,10 @@ def type_version_warnings(view: ClusterView, text: str = "") -> list[Problem]:
 
 def unusable_type_warnings(view: ClusterView, name: str) -> list[Problem]:
     """Return a warning for each live node that cannot use a custom resource type's registered version."""
-    known, reports = view.registered_types.get(name), {node: type_report(view, node) for node in view.authority.up()}
+    known, reports = (
+        view.registered_types.get(name),
+        {node: resource_types_report(view, node) for node in view.authority.up()},
+    )
     return [
         warning("type_unusable_there", where=f"type.{name}", node=node_name(view, node), type=name, reason=reason)
         for node, report in sorted(reports.items())

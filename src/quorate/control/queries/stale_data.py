@@ -19,7 +19,7 @@ CACHE_STALE_AFTER_S: Final = 3.0
 """Seconds without a response from etcd after which the cache is reported as stale.
 
 An etcd leader election and the restart of a watch take much less time."""
-STORE_OUTAGE_CODES: Final = frozenset(
+STORE_OUTAGE_PROBLEM_CODES: Final = frozenset(
     {"store_unresponsive", "store_unresponsive_and_lease_expired", "store_unread", "store_unread_and_no_lease"}
 )
 """The codes of all problems that `store_outage_problem` can return."""
@@ -29,7 +29,7 @@ def stale_data_problem(context: ReadContext) -> Problem | None:
     """Return an error if this node's cache is stale because etcd is unreachable, else None."""
     if context.cache_age_s() < CACHE_STALE_AFTER_S or context.view.cluster is None:
         return None  # a node without data refuses queries, and the refusal includes this problem
-    return next((problem for problem in context.store_problems() if problem.code in STORE_OUTAGE_CODES), None)
+    return next((problem for problem in context.store_problems() if problem.code in STORE_OUTAGE_PROBLEM_CODES), None)
 
 
 def store_outage_remedy(

@@ -13,7 +13,7 @@ from quorate.control.execution.read_context import ReadContext, cache_freshness,
 from quorate.control.groups.checkpoints import checkpoint_save_errors
 from quorate.control.groups.maintenance import maintenance_warnings
 from quorate.control.groups.placement_warnings import violated_placement_warnings
-from quorate.control.local_time import decision_time_at, format_at_time, format_local_time
+from quorate.control.local_time import decision_time_at, format_local_time, format_time_suffix
 from quorate.control.nodes.rebuild_member import etcd_member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked_actions import (
@@ -39,7 +39,7 @@ from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.placement_cause import describe_down_cause
 from quorate.core.explain.remedies import (
     is_admission_refused,
-    runs_without_admission,
+    is_running_non_member,
     steps_before_vote_removal,
     steps_to_bring_node_up,
     steps_to_make_nodes_eligible,
@@ -63,10 +63,10 @@ from quorate.core.membership.eviction_steps import unmovable_groups, vote_remova
 from quorate.core.membership.quarantine import Quarantine, quarantine_of
 from quorate.core.membership.versions import (
     active_software,
+    compatible_release_range,
     functional_level,
     incompatibility_reason,
-    release_range,
-    software_of,
+    reported_software,
 )
 from quorate.core.network.blocked_heartbeats import find_blocked_pairs
 from quorate.core.placement.choose import rank_nodes
@@ -75,9 +75,9 @@ from quorate.core.quorum.quorum_health import quorum_storage_problem, quorum_sum
 from quorate.core.timings.member_timings import has_majority_without, outdated_members
 from quorate.core.timings.timing_advice import (
     lease_choices,
+    max_takeover_delay_s,
     short_lease_warnings,
     slowest_timings,
-    takeover_bound_s,
     unset_lease_warnings,
 )
 from quorate.core.view.cluster_view import ClusterView
@@ -97,7 +97,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
     if view.cluster is None:
         raise cluster_not_formed_error(context)
     cluster = view.cluster.record
-    span = release_range(active_software(view))
+    span = compatible_release_range(active_software(view))
     coordinator = view.authority.coordinator
     store, groups = to_store_view(view), list_groups(context).groups
     heartbeat_intervals = heartbeat_interval_views(view, cluster)
@@ -110,7 +110,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
         profile=cluster.profile,
         coordinator=node_name(view, coordinator.record.node) if coordinator else "",
         epoch=view.authority.epoch,
-        takeover_bound_s=round(takeover_bound_s(view, timings), 3),
+        takeover_bound_s=round(max_takeover_delay_s(view, timings), 3),
         heartbeat_ms=heartbeat_intervals[0].heartbeat_ms,
         suspicion_ms=heartbeat_intervals[0].suspicion_ms,
         heartbeat_intervals=heartbeat_intervals,
@@ -126,7 +126,9 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
         problems=tuple(sorted(_problems(context, store, groups), key=lambda one: one.severity is not Severity.ERROR)),
         lease_ms=round(1000 * timings.lease_s),
         cannot_suspend={
-            node_name(view, node): why for node in sorted(view.nodes) if (why := software_of(view, node).cannot_suspend)
+            node_name(view, node): why
+            for node in sorted(view.nodes)
+            if (why := reported_software(view, node).cannot_suspend)
         },
         lease_choices=lease_choices(view),
         advice=tuple(short_lease_warnings(view, timings, context.wall_time_s())),
@@ -165,7 +167,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
             steps = version_mismatch_remedy(view, name)
             found.append(error("software_incompatible", where=f"node.{name}", node=name, why=why, steps=steps))
     for node in sorted(view.authority.up() & view.nodes.keys()):
-        name, software = node_name(view, node), software_of(view, node)
+        name, software = node_name(view, node), reported_software(view, node)
         newer, where = software.installed_version, f"node.{name}"
         if newer:
             found.append(
@@ -256,10 +258,10 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
     name, steps = node_name(view, node), "; ".join(steps_to_bring_node_up(view, node, wall_s))
     if node in view.authority.joins:
         return [warning("node_joining", where=f"node.{name}", node=name, steps=steps)]
-    if runs_without_admission(view, node):
+    if is_running_non_member(view, node):
         return [warning("node_outside", where=f"node.{name}", node=name, steps=steps)]
     member = known.record if (known := view.authority.members.get(node)) is not None else None
-    why = f": {describe_down_cause(member, partial(format_at_time, view, wall_s))}" if member is not None else ""
+    why = f": {describe_down_cause(member, partial(format_time_suffix, view, wall_s))}" if member is not None else ""
     return [warning("node_not_up", where=f"node.{name}", node=name, why=why, steps=steps)]
 
 

@@ -25,14 +25,14 @@ GROUP_START_ALERT_DELAY_S: Final = 30.0
 ALERT_RESOLVE_DELAY_S: Final = 10.0
 """Seconds that a problem must be absent before its alert is resolved."""
 MAX_INCIDENT_ALERT_AGE_S: Final = 3600.0
-INITIAL_RETRY_DELAY_S: Final = 10.0
-MAX_RETRY_DELAY_S: Final = 600.0
+INITIAL_ALERT_RETRY_DELAY_S: Final = 10.0
+MAX_ALERT_RETRY_DELAY_S: Final = 600.0
 MAX_DELIVERY_ATTEMPTS: Final = 150
 """Maximum attempts for one notification. Together they take about a day."""
 MAX_STORED_ALERTS: Final = 100
-NODE_DOWN_CODE: Final = "node_not_up"
+NODE_DOWN_PROBLEM_CODE: Final = "node_not_up"
 NODE_LOSS_WARNING_CODES: Final = frozenset({"store_no_further_loss", "no_failover_target"})
-CORRELATION_WINDOW_S: Final = 10.0
+ALERT_CORRELATION_WINDOW_S: Final = 10.0
 """A problem that began more than this many seconds before a node was lost has another cause."""
 
 NotificationPhase = Literal["began", "ended"]
@@ -67,7 +67,9 @@ class AlertTracker(MutableState):
             for condition, problem in new.items()
             if condition in losses or now_s - self._since[condition] >= _alert_delay_s(problem)
         ]
-        made = [self._with_consequences(one, new, losses) if one.kind == NODE_DOWN_CODE else one for one in made]
+        made = [
+            self._with_consequences(one, new, losses) if one.kind == NODE_DOWN_PROBLEM_CODE else one for one in made
+        ]
         gone = {alert.id: alert for condition, alert in open_alerts.items() if condition not in current}
         self._gone = {own: min(self._gone.get(own, now_s), now_s) for own in gone}
         ended = [
@@ -85,7 +87,7 @@ class AlertTracker(MutableState):
             condition: problem.what
             for condition, problem in new.items()
             if problem.code in NODE_LOSS_WARNING_CODES
-            and self._since[condition] >= alert.began_s - CORRELATION_WINDOW_S
+            and self._since[condition] >= alert.began_s - ALERT_CORRELATION_WINDOW_S
         }
         if (incident := losses.get((alert.kind, alert.subject))) is not None:
             outcome = incident.what.partition("; ")[2] or incident.what  # its first part names the node again
@@ -103,7 +105,7 @@ def _node_losses(view: ClusterView, incidents: Iterable[Alert]) -> dict[AlertKey
     for alert in incidents:
         incident = view.incidents[alert.subject.partition(".")[2]].record
         if incident.cause == "node_lost" and alert.severity == "warning" and not _belongs_to_drill(view, incident):
-            found |= {(NODE_DOWN_CODE, f"node.{node_name(view, node)}"): alert for node in incident.nodes}
+            found |= {(NODE_DOWN_PROBLEM_CODE, f"node.{node_name(view, node)}"): alert for node in incident.nodes}
     return found
 
 
@@ -214,7 +216,11 @@ def due_notifications(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, 
 def is_delivery_due(delivery: AlertDeliveryState, phase: NotificationPhase, now_s: float) -> bool:
     """Return True if a notification is undelivered, has attempts left, and its retry delay has passed."""
     is_delivered = delivery.ended if phase == "ended" else delivery.began
-    pause_s = min(INITIAL_RETRY_DELAY_S * 2 ** max(delivery.tries - 1, 0), MAX_RETRY_DELAY_S) if delivery.tries else 0.0
+    pause_s = (
+        min(INITIAL_ALERT_RETRY_DELAY_S * 2 ** max(delivery.tries - 1, 0), MAX_ALERT_RETRY_DELAY_S)
+        if delivery.tries
+        else 0.0
+    )
     return (
         not is_delivered and delivery.tries < MAX_DELIVERY_ATTEMPTS and abs(now_s - delivery.tried_s) >= pause_s
     )  # a clock can go back

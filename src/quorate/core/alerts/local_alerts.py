@@ -23,10 +23,10 @@ from quorate.model.text.formatting import join_names
 
 LOCAL_ALERT_DELAY_S: Final = 30.0
 """Seconds that an outage must last before a node alerts. An election or a short network outage is over by then."""
-BOOT_ALERT_DELAY_S: Final = 120.0
+ALERT_DELAY_AFTER_BOOT_S: Final = 120.0
 """How long a node sends no alert after its sentinel has started, because the other nodes may still be booting."""
 MAX_ALERT_SENDERS: Final = 2
-MAX_LISTED_NAMES: Final = 8
+MAX_NAMES_PER_ALERT: Final = 8
 
 
 class LocalAlertState(Value, frozen=True, kw_only=True):
@@ -129,7 +129,9 @@ def describe_local_state(view: ClusterView, others: Collection[NodeSpec], report
 
 def _abbreviated_list(names: Sequence[str]) -> str:
     return join_names(
-        [*names[:MAX_LISTED_NAMES], f"{len(names) - MAX_LISTED_NAMES} more"] if names[MAX_LISTED_NAMES:] else names
+        [*names[:MAX_NAMES_PER_ALERT], f"{len(names) - MAX_NAMES_PER_ALERT} more"]
+        if names[MAX_NAMES_PER_ALERT:]
+        else names
     )
 
 

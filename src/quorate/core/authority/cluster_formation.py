@@ -18,10 +18,10 @@ from quorate.core.authority.step_context import (
     Outcome,
     ResponseOutcome,
     StepContext,
-    attestation_of,
     coordinator_put_op,
     member_put_op,
     peer_of,
+    power_off_attestation_of,
     with_lease_times,
 )
 from quorate.model import keys
@@ -100,7 +100,7 @@ class ClusterFormation:
             if self._forming_condition(context, old=None):
                 self._commit(context, None, "", boot_id, "nobody to wait for")
             return
-        attestation = attestation_of(old.record)
+        attestation = power_off_attestation_of(old.record)
         confirmed = attestation is not None and attestation.kind == "confirmed"
         if view.expulsions_left == 0 and not confirmed and old.record.node not in (context.node, *view.joins):
             # Too many nodes were declared down recently, so an operator must check first
@@ -253,7 +253,7 @@ class ClusterFormation:
                 state="down",
                 incarnation=record.incarnation,
                 proof=view.recorded_proof(record.node, proof),
-                attestation=attestation_of(record) if proof in {"fenced", "confirmed"} else None,
+                attestation=power_off_attestation_of(record) if proof in {"fenced", "confirmed"} else None,
                 boot_id=record.boot_id,
                 at_s=context.wall_s,
                 # No coordinator was heard since `quiet_since`, so the recorded one had lost its authority.

@@ -11,12 +11,12 @@ from quorate.core.authority.cluster_formation import ClusterFormation
 from quorate.core.authority.coordinator_handover import CoordinatorHandover
 from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.messages import Order, Peer, Unsettled
-from quorate.core.authority.step_context import StepContext, attestation_of, peer_of
+from quorate.core.authority.step_context import StepContext, peer_of, power_off_attestation_of
 from quorate.model.base import MutableState
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 
 
-class MembershipTasks(MutableState):
+class MembershipOperations(MutableState):
     """This node's operations in progress: suspicions, admissions, cluster formation and coordinator handover."""
 
     suspicions: FailureDetector
@@ -26,7 +26,7 @@ class MembershipTasks(MutableState):
 
 
 def build_sentinel_order(
-    context: StepContext, duties: MembershipTasks, *, serial: int, up: bool, leads: bool, leaving: bool
+    context: StepContext, duties: MembershipOperations, *, serial: int, up: bool, leads: bool, leaving: bool
 ) -> Order:
     """Build the `Order` message: the complete desired state for the process that enforces the lease.
 
@@ -39,7 +39,9 @@ def build_sentinel_order(
     unacknowledged = duties.suspicions.unacknowledged()
     # A node that was reported as powered off but is alive must first clear the suspicion in the store. Until then, a
     # transaction that declares it down may be in flight, and an acknowledgement would give it a lease beyond that.
-    unacknowledged |= {peer_of(k.record) for k in view.members.values() if attestation_of(k.record) is not None}
+    unacknowledged |= {
+        peer_of(k.record) for k in view.members.values() if power_off_attestation_of(k.record) is not None
+    }
     others = tuple(peer_of(member.record) for node, member in sorted(view.up().items()) if node != context.node)
     acknowledge: tuple[Peer, ...] = ()
     watched: tuple[Peer, ...] = ()

@@ -17,10 +17,10 @@ from quorate.core.authority.step_context import (
     Outcome,
     ResponseOutcome,
     StepContext,
-    attestation_of,
     coordinator_put_op,
     member_put_op,
     peer_of,
+    power_off_attestation_of,
 )
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
@@ -190,7 +190,7 @@ class FailureDetector:
         # would give the peer a lease that outlasts the wait (rule 5).
         if not context.sentinel_confirmed(suspicion.order_serial):
             return
-        attestation = attestation_of(known.record)
+        attestation = power_off_attestation_of(known.record)
         confirmed = attestation is not None and attestation.kind == "confirmed"
         suspended = not confirmed and self._limit_reached(suspicion, context)
         # No wait is needed: the peer's sentinel confirms that nothing runs, and never renews this lease (rule 10).
@@ -270,7 +270,7 @@ class FailureDetector:
                 author=context.node,
                 epoch=coordinator.record.epoch,
                 must_leave=suspicion.must_leave,
-                attestation=attestation_of(record),
+                attestation=power_off_attestation_of(record),
                 silent_ms=(
                     round(1000 * (context.now - suspicion.silent_since)) if suspicion.silent_since is not None else 0
                 ),
@@ -302,7 +302,7 @@ class FailureDetector:
             state="down",
             incarnation=peer.incarnation,
             proof=context.view.recorded_proof(peer.node, proof),
-            attestation=attestation_of(known.record) if proof in {"fenced", "confirmed"} else None,
+            attestation=power_off_attestation_of(known.record) if proof in {"fenced", "confirmed"} else None,
             boot_id=known.record.boot_id,
             at_s=context.wall_s,
             stopped_at_s=min(filter(None, times), default=context.wall_s - silent_s),
@@ -350,7 +350,7 @@ class FailureDetector:
         if lost and context.sentinel_confirmed(suspicion.order_serial):
             context.log_rule(8, "repeat declaration", suspicion.peer.node)
             proof: StopProof = "lease_over"
-            attestation = attestation_of(known.record)
+            attestation = power_off_attestation_of(known.record)
             if context.has_confirmed_end(suspicion.peer):
                 proof = "ended"
             elif attestation is not None:

@@ -35,7 +35,7 @@ def peers_on_older_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
     return [one for one in heard if one.epoch and not one.silent and timeline_of(one.epoch) < timeline_of(epoch)]
 
 
-def is_superseded(epoch: int, heard: Iterable[Heard]) -> bool:
+def was_quorum_forced_since(epoch: int, heard: Iterable[Heard]) -> bool:
     """Return True if a peer's heartbeats show that quorum was forced after the coordinator term `epoch`.
 
     This node's cache is then obsolete, and an etcd watch cannot repair it, because the new etcd cluster reuses revision

@@ -14,13 +14,13 @@ from quorate.core.authority import purposes
 from quorate.core.authority.admission import AdmissionController
 from quorate.core.authority.authority_view import AuthorityView, Versioned
 from quorate.core.authority.cluster_formation import ClusterFormation
-from quorate.core.authority.compose_order import MembershipTasks, build_sentinel_order
+from quorate.core.authority.compose_order import MembershipOperations, build_sentinel_order
 from quorate.core.authority.coordinator_handover import PARTITION_TIMEOUT_FACTOR, CoordinatorHandover
 from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.lease_change import LeaseTimeAdjuster
 from quorate.core.authority.messages import Order, Peer, Renewal, Report
-from quorate.core.authority.renewal import apply_response, renew_lease_via_store, renewal_from_response
+from quorate.core.authority.renewal import renew_lease_via_store, renewal_from_response, update_cache_from_response
 from quorate.core.authority.single_node_lease import SingleNodeLease
 from quorate.core.authority.step_context import (
     Outcome,
@@ -102,7 +102,7 @@ class Membership:
         self._stopped_at_s = 0.0
         """When this node lost its right to run resources, see `MemberRecord.stopped_at_s`. 0.0 while it is up."""
         self._new_incarnation = new_incarnation
-        self._new_tasks: Callable[[float], MembershipTasks] = lambda at: MembershipTasks(
+        self._new_tasks: Callable[[float], MembershipOperations] = lambda at: MembershipOperations(
             suspicions=suspicions(), admissions=admissions(), formation=formation(at), handover=handover()
         )
         self._tasks = self._new_tasks(now)
@@ -392,7 +392,7 @@ class Membership:
         purpose = request.purpose
         assert isinstance(purpose, purposes.MembershipPurpose)
         if isinstance(outcome, ResponseOutcome):
-            apply_response(request, outcome.result, view)
+            update_cache_from_response(request, outcome.result, view)
         match purpose:
             case purposes.SuspectNode() | purposes.DeclareDown() | purposes.CancelDeclareDown():
                 self._tasks.suspicions.handle_outcome(purpose, outcome, now)

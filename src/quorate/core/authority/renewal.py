@@ -54,7 +54,7 @@ def _unsuspected(record: MemberRecord) -> MemberRecord:
     return replace(record, suspicion=None)
 
 
-def apply_response(request: Request, result: StoreSnapshot | CommitResult, view: AuthorityView) -> None:
+def update_cache_from_response(request: Request, result: StoreSnapshot | CommitResult, view: AuthorityView) -> None:
     """Update the cache from an etcd response. Records that are newer in the cache are kept (design §4, rule 9)."""
     if isinstance(result, StoreSnapshot):
         for item in result.items:

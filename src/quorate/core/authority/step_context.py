@@ -179,7 +179,7 @@ class StepContext(MutableState):
         return (KeyUnchanged(keys.member_key(self.node), me.revision),) if me else ()
 
 
-def attestation_of(record: MemberRecord) -> PowerOffAttestation | None:
+def power_off_attestation_of(record: MemberRecord) -> PowerOffAttestation | None:
     """Return a fence device's or operator's confirmation that the suspected node is powered off, or None."""
     return record.suspicion.attestation if record.state == "up" and record.suspicion is not None else None
 

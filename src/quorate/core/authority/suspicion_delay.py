@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.authority.step_context import StepContext, attestation_of, peer_of
+from quorate.core.authority.step_context import StepContext, peer_of, power_off_attestation_of
 
 MAX_SUSPICION_DELAY_S: Final = 10.0
 """The maximum time that a node waits for another one after a network outage, in seconds."""
@@ -124,7 +124,9 @@ class SuspicionDelay:
         if known is None or known.record.state != "up" or peer_of(known.record) != peer:
             return False
         heard = (one for one in context.report.heard if one.peer.node == peer.node and not one.silent)
-        return attestation_of(known.record) is None and all(one.peer == peer and one.suspended for one in heard)
+        return power_off_attestation_of(known.record) is None and all(
+            one.peer == peer and one.suspended for one in heard
+        )
 
 
 def _latest_state_per_node(heard: tuple[Heard, ...]) -> list[Heard]:

@@ -12,7 +12,7 @@ from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.model.resources.workload import Reason, ResourceSpec
 
 
-def types_to_check(view: ClusterView, members: Iterable[ResourceSpec]) -> tuple[str, ...]:
+def possibly_missing_types(view: ClusterView, members: Iterable[ResourceSpec]) -> tuple[str, ...]:
     """Return those resource types of `members` that a node may lack: custom ones, and any reported unusable."""
     missing = {name for known in view.types.values() for name in known.record.unusable} | view.registered_types.keys()
     return tuple(spec.type for spec in members if spec.type in missing) if missing else ()
@@ -20,7 +20,7 @@ def types_to_check(view: ClusterView, members: Iterable[ResourceSpec]) -> tuple[
 
 def missing_type_reason(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
     """Return a reason that names the first of the resource `types` that the node cannot use, or None."""
-    unusable = type_report(view, node).unusable
+    unusable = resource_types_report(view, node).unusable
     return next(
         (Reason(code="type_missing", node=node, subject=one, detail=unusable[one]) for one in types if one in unusable),
         None,
@@ -32,14 +32,14 @@ def unreported_type_reason(view: ClusterView, node: int, types: Iterable[str]) -
 
     This state is brief: it occurs only just after the node has joined or rejoined.
     """
-    report = type_report(view, node)
+    report = resource_types_report(view, node)
     for name in types:
         if name in view.registered_types and name not in report.received and name not in report.versions:
             return Reason(code="type_awaited", node=node, subject=name)
     return None
 
 
-def type_report(view: ClusterView, node: int) -> ResourceTypesStatus:
+def resource_types_report(view: ClusterView, node: int) -> ResourceTypesStatus:
     """Return a node's last report on which resource types it can use."""
     known = view.types.get(node)
     return known.record if known is not None else ResourceTypesStatus()

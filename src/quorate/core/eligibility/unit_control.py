@@ -10,7 +10,7 @@ from quorate.model.resources.units import UnitState, unit_name_of_type
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 
-def units_of(members: Iterable[ResourceSpec]) -> tuple[str, ...]:
+def systemd_units_of(members: Iterable[ResourceSpec]) -> tuple[str, ...]:
     """Return the names of the systemd units that the resources `members` run."""
     return tuple(unit for spec in members if (unit := unit_name_of_type(spec.type)))
 
@@ -26,7 +26,7 @@ def missing_unit_reason(view: ClusterView, node: int, units: Iterable[str]) -> R
     return Reason(code="unit_missing", node=node, subject=unit)
 
 
-def clean_stop_reason(view: ClusterView, spec: ResourceSpec) -> str:
+def kill_unsafe_reason(view: ClusterView, spec: ResourceSpec) -> str:
     """Return why killing a resource's systemd unit is not enough to stop it safely; empty if it is enough."""
     unit = unit_name_of_type(spec.type)
     reports = view.units.values() if unit else ()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.core.failover.clones import decide_instances
 from quorate.core.placement.choose import placement_violation
-from quorate.core.placement.filters import requirements_of, violated_constraint
+from quorate.core.placement.filters import placement_requirements, violated_constraint
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.clones import clone_dependency_obstacle, healthy_instance_nodes, instance_health
 from quorate.core.view.cluster_view import ClusterView
@@ -12,7 +12,7 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import instance_id
-from quorate.model.resources.workload import GroupSpec, Reason, ResourceStatus, is_desired_online, should_be_online
+from quorate.model.resources.workload import GroupSpec, Reason, ResourceStatus, should_be_online, should_group_be_online
 from quorate.model.text.formatting import pluralize
 
 
@@ -47,7 +47,7 @@ def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0)
     """Return the state of the instances of a cloned group."""
     state, intent, working = PlacementState(view, wall_s), view.intent(group.id), healthy_instance_nodes(view, group.id)
     waits = decide_instances(state, group, DecisionTime(wall_s)).waits
-    asked = requirements_of(state, group, runs=False, room=False)
+    asked = placement_requirements(state, group, runs=False, room=False)
     is_short = len(view.instances.get(group.id, ())) < group.instances
     nodes, possible = [], 0
     for node in sorted(view.nodes):
@@ -60,7 +60,7 @@ def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0)
             if is_missing and not why:
                 why = f"the instance on {node_name(view, node)} has failed"
             nodes.append(NodeInstance(node, instance, why, is_missing))
-        elif not is_desired_online(intent) or node in intent.stopped_on:
+        elif not should_group_be_online(intent) or node in intent.stopped_on:
             nodes.append(NodeInstance(node, "", f"it is stopped on {node_name(view, node)}", is_missing=False))
         elif (found := placement_violation(state, group, node, runs=True)) is not None:
             is_missing = is_short and is_meant and node not in state.barred and found.code != "copy_starts"

@@ -35,7 +35,7 @@ from quorate.core.failover.failover_limits import (
     requested_failover_reason,
 )
 from quorate.core.failover.initial_data import CREATING_DATA_MESSAGE, initial_data_wait_reason, is_creating_initial_data
-from quorate.core.failover.lost_owner import cold_start_wait
+from quorate.core.failover.lost_owner import decide_cold_start_wait
 from quorate.core.failover.on_hold import NO_AUTOSTART_REASON_CODES
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.group_run.probation import is_on_probation
@@ -56,8 +56,8 @@ from quorate.model.resources.workload import (
     Reason,
     ResourceSpec,
     ResourceStatus,
-    is_desired_online,
     should_be_online,
+    should_group_be_online,
 )
 from quorate.model.text.formatting import format_repeat_count, format_time_span, pluralize
 
@@ -125,7 +125,9 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
     resource_steps: dict[str, tuple[str, ...]] = {}
     parts: dict[str, tuple[str, ...]] = {}
     obstacles, remedies = _obstacles(placement_state, group, assignment, resource_steps, parts)
-    if is_desired_online(view.intent(group.id)):  # last, because a standby is rarely the reason why a group is down
+    if should_group_be_online(
+        view.intent(group.id)
+    ):  # last, because a standby is rarely the reason why a group is down
         _explain_replicas(view, group, assignment, obstacles, remedies, of_owner=False)
     next_decisions = pending_decisions_of(placement_state, group, decision_time)
     owner = assignment.owner if assignment else 0
@@ -179,7 +181,7 @@ def _explain_cloned_group(view: ClusterView, group: GroupSpec, decision_time: De
         [one.why or f"the instance on {node_name(view, one.node)} is starting" for one in lacking],
         list[str](),
     )
-    if not view.resources_of.get(group.id) or not is_desired_online(view.intent(group.id)):
+    if not view.resources_of.get(group.id) or not should_group_be_online(view.intent(group.id)):
         causes, steps = _obstacles(state, group, None, {}, {})
         lacking = []
     for one in lacking[:MAX_INSTANCES_EXPLAINED]:
@@ -263,7 +265,7 @@ def _obstacles(
     sentences: list[str] = []
     remedies: list[str] = []
     _explain_failed_stops(view, group, assignment, sentences, remedies, resource_steps)
-    if not sentences and not is_desired_online(view.intent(group.id)):
+    if not sentences and not should_group_be_online(view.intent(group.id)):
         return ["it was stopped, or has never been started"], [f"quorate group start {shlex.quote(name)}"]
     _explain_replicas(view, group, assignment, sentences, remedies, of_owner=True)
     if view.authority.coordinator is None:
@@ -313,7 +315,7 @@ def _explain_down_owner(
     owner = node_name(view, assignment.owner)
     sentences.append(f"its node {owner} is down")
     waits = fencing_shortfall(view, group.id)
-    delay = cold_start_wait(placement_state, group, assignment, DecisionTime(placement_state.wall_s))
+    delay = decide_cold_start_wait(placement_state, group, assignment, DecisionTime(placement_state.wall_s))
     if waits is None and delay is not None and delay.next_check_s is not None:
         left = format_time_span(delay.next_check_s - placement_state.wall_s)
         sentences.append(f"it waits up to {left}")

@@ -7,7 +7,7 @@ decisions.
 
 from __future__ import annotations
 
-from quorate.core.authority.step_context import attestation_of
+from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.explain.pending_decision import pending_decisions_of
 from quorate.core.explain.placement_cause import describe_down_cause, placement_cause_of
 from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_enable_move
@@ -146,7 +146,7 @@ def _explain_node_state(view: ClusterView, node: int, decision_time: DecisionTim
         if node in view.authority.joins:
             sentences.append(f"before that, {describe_down_cause(member.record, decision_time.when)}")
         sentences += [proof_sentence(member.record.proof)] if member.record.proof not in {"", "released"} else []
-        attestation = member.record.attestation or attestation_of(member.record)
+        attestation = member.record.attestation or power_off_attestation_of(member.record)
         if attestation is not None:
             sentences.append(
                 f"{attestation.kind} by {attestation.by} at {attestation.at}"

@@ -17,7 +17,7 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import instance_node, strip_instance_suffix
-from quorate.model.resources.workload import GroupSpec, is_desired_online
+from quorate.model.resources.workload import GroupSpec, should_group_be_online
 from quorate.model.text.formatting import format_time_span
 
 
@@ -52,7 +52,7 @@ def pending_decisions_of(
 def describe_start_delay(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
     """Describe why the group's start is waiting for other groups; empty if it is not waiting."""
     known = view.assignments.get(group.id)
-    if known is None or known.record.phase != "run" or not is_desired_online(view.intent(group.id)):
+    if known is None or known.record.phase != "run" or not should_group_be_online(view.intent(group.id)):
         return ""
     status = view.group_status(known.record)
     if status is not None and any(f.state != "offline" for f in status.resources.values()):

@@ -10,7 +10,7 @@ from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S
-from quorate.core.view.reasons import cause_sentence, format_past_reason, node_name
+from quorate.core.view.reasons import describe_assignment_cause, format_past_reason, node_name
 from quorate.model.base import LocalValue
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import Assignment, Reason
@@ -39,7 +39,7 @@ class PlacementCause(LocalValue):
 def placement_cause_of(view: ClusterView, current: Assignment, when: Callable[[float], str]) -> PlacementCause:
     """Return why the group was assigned to its current node. `when` formats a wall-clock time."""
     reasons = tuple(reason for reason in dict.fromkeys(current.reasons) if reason.code not in _UNINFORMATIVE)
-    plain = f"because {cause_sentence(current.cause)}" if current.cause else ""
+    plain = f"because {describe_assignment_cause(current.cause)}" if current.cause else ""
     if current.cause == "created":
         plain = f"where it was created{when(current.at_s)}"
     if current.cause == "copy_begun":

@@ -17,10 +17,15 @@ from quorate.core.membership.quarantine import quarantine_of
 from quorate.core.membership.versions import incompatibility_reason, version_to_install
 from quorate.core.network.blocked_heartbeats import are_path_reports_staggered, is_blocked_from_joining
 from quorate.core.placement.choose import rank_nodes
-from quorate.core.placement.filters import Requirements, missing_capacity, requirements_of, violated_constraint
+from quorate.core.placement.filters import (
+    Requirements,
+    insufficient_capacities,
+    placement_requirements,
+    violated_constraint,
+)
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.quorum_health import quorum_summary, voter_name
-from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS, MAX_VOTERS
+from quorate.core.quorum.votes import LIGHT_WITNESS_VOTER_COUNT, MAX_VOTERS
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
@@ -39,7 +44,7 @@ def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
     return quarantine_of(view, node, wall_s) is not None and not is_quarantine_overridden(view, node, wall_s)
 
 
-def runs_without_admission(view: ClusterView, node: int) -> bool:
+def is_running_non_member(view: ClusterView, node: int) -> bool:
     """Return True if a node is not a cluster member, but is running: it asks to join or sends heartbeats.
 
     Reports of heartbeats from before the node's clean stop are ignored. In a large cluster, the same applies after a
@@ -65,7 +70,7 @@ def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple
     name, join_request, steps = node_name(view, node), view.authority.joins.get(node), list[str]()
     if node in view.ending_nodes:
         return (f"a resource does not stop there; reboot {with_node_prefix(name)}: systemctl reboot",)
-    if not runs_without_admission(view, node):
+    if not is_running_non_member(view, node):
         steps.append(f"start {with_node_prefix(name)} on its machine: systemctl start quorate")
     if join_request is not None and incompatibility_reason(view, node, join_request.record.software):
         steps.append(version_mismatch_remedy(view, name))
@@ -101,7 +106,7 @@ def steps_to_make_nodes_eligible(
 
     `against` are the reasons for the rejections. A node is omitted if its obstacle is transient or due to other groups.
     """
-    requirements = replace(requirements_of(placement_state, group, runs=None, room=True), allowed=None)
+    requirements = replace(placement_requirements(placement_state, group, runs=None, room=True), allowed=None)
     nodes = (reason.node for reason in against if reason.code != "excluded_this_round")
     found = (_steps_on_node(placement_state, group, requirements, node) for node in nodes)
     return [", then ".join(steps) for steps in found if steps]
@@ -144,7 +149,7 @@ def _steps_on_node(
     if remaining_obstacle.code == "no_replica":
         more = f"quorate resource set {full_name(group.name, remaining_obstacle.subject)!r} --standbys NUMBER"
         return [*steps, f"let more nodes have a replica, also {with_node_prefix(name)}: {more}"]
-    lacking = missing_capacity(placement_state, group, node)
+    lacking = insufficient_capacities(placement_state, group, node)
     too_small = any(
         group.demand[quantity] > placement_state.spec(node).capacity.get(quantity, 0) for quantity in lacking
     )
@@ -179,7 +184,7 @@ def steps_to_restore_votes(view: ClusterView, wall_s: float, without: int = -1) 
 
 
 def _nodes_to_start(view: ClusterView, nodes: Iterable[int], wall_s: float) -> list[int]:
-    off = [node for node in nodes if node not in view.authority.up() and not runs_without_admission(view, node)]
+    off = [node for node in nodes if node not in view.authority.up() and not is_running_non_member(view, node)]
     return [node for node in off if not is_admission_refused(view, node, wall_s)]
 
 
@@ -224,7 +229,7 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
         return "let the nodes vote, too: quorate quorum set node_and_disk_majority"
     if spec.model in MODELS_WITH_QUORUM_RESOURCE and not spec.votes:
         return "wait until the quorum resource votes; if it does not, find the reason: quorate quorum show"
-    maximum = LIGHT_WITNESS_VOTERS if spec.model == "light_witness" else MAX_VOTERS
+    maximum = LIGHT_WITNESS_VOTER_COUNT if spec.model == "light_witness" else MAX_VOTERS
     able = [n for n, known in sorted(view.nodes.items()) if known.record.weight and not known.record.votes]
     able = [n for n in able if n != spec.lower_priority_node and view.node_intent(n).eviction is None]
     if able and len(voters) < maximum:
@@ -235,7 +240,7 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
         if off := _nodes_to_start(view, able, wall_s):
             return f"start {_names(view, off)} to get another vote"
         return f"solve the reported problem of {_names(view, able)}"
-    if spec.model == "light_witness" and len(voters) == LIGHT_WITNESS_VOTERS:
+    if spec.model == "light_witness" and len(voters) == LIGHT_WITNESS_VOTER_COUNT:
         return "check that both nodes reach the light witness: quorate quorum show"
     return "add a node or a witness host: a cluster with three voters survives the loss of one"
 

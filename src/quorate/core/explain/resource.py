@@ -19,7 +19,7 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.maintenance import ResourceMaintenance
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceSpec, ResourceStatus, should_be_online
 from quorate.model.text.formatting import format_repeat_count, format_time_span, pluralize
 
@@ -224,7 +224,7 @@ def _describe_restart_policy(
         sentences.append(_next_failover(view, resource.group, decision_time))
     elif resource.restart_action == 1:
         sentences.append("the group stays, because the restart_action of the resource allows no failover")
-    if resource.restart_action and resource.retry_period_on_failure_ms != NEVER_MS:
+    if resource.restart_action and resource.retry_period_on_failure_ms != UINT32_MAX:
         first_s, max_s = retry_backoff_s(resource, 0), resource.retry_period_on_failure_ms / 1000
         first, maximum = format_time_span(first_s), format_time_span(max_s)
         pauses = f"after {first}, and in the end every {maximum}" if first_s < max_s else f"every {maximum}"

@@ -14,17 +14,17 @@ from quorate.core.eligibility.checks import checks_fixed_by_move, has_passed_sin
 from quorate.core.failover.decision import (
     Decision,
     DecisionResult,
-    assignment_result,
-    first_assignment,
-    run_assignment,
-    stop_assignment,
+    build_first_assignment,
+    build_run_assignment,
+    build_stop_assignment,
+    result_from_assignment,
 )
 from quorate.core.failover.failover_limits import failover_backoff_s, failover_limit
 from quorate.core.failover.lost_owner import autostart_obstacle
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.placement.choose import Candidate, choose_node, rank_nodes
-from quorate.core.placement.filters import INTER_GROUP_REASON_CODES, requirements_of, violated_constraint
+from quorate.core.placement.filters import INTER_GROUP_REASON_CODES, placement_requirements, violated_constraint
 from quorate.core.placement.state import EVACUATION_REASON_CODES, PlacementState
 from quorate.core.view.clones import (
     clone_dependency_obstacle,
@@ -36,7 +36,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
 from quorate.model.resources.clones import instance_id, strip_instance_suffix
-from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSpec, Reason, is_desired_online
+from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSpec, Reason, should_group_be_online
 
 
 def decide_instances(placement_state: PlacementState, group: GroupSpec, time: DecisionTime) -> DecisionResult:
@@ -69,7 +69,9 @@ def _stop(
         return Decision(current, move, (current.owner,), removes=True)
     if current.phase == "hold" or not view.owner_is_up(current):
         return None
-    made = run_assignment(view, current, current.owner, "resource_failed" if failed else "copy_ended", (why,), time)
+    made = build_run_assignment(
+        view, current, current.owner, "resource_failed" if failed else "copy_ended", (why,), time
+    )
     return Decision(replace(made, phase="hold"), move, (current.owner,))
 
 
@@ -93,7 +95,7 @@ class _ClonePlanner:
     def result(self) -> DecisionResult:
         """Decide which instances of the cloned group to stop, and on which nodes to start new ones."""
         view, wall_s = self._view, self._time.wall_s
-        is_wanted = is_desired_online(self._intent)
+        is_wanted = should_group_be_online(self._intent)
         pause = (
             (maintenance_reason(view, self._group.id, 0, wall_s) or self._cold_start_blocker()) if is_wanted else None
         )
@@ -152,7 +154,7 @@ class _ClonePlanner:
         is_choice = len(spare) > self._free
         for best in spare[:count]:
             instance = replace(group, id=instance_id(group.id, best.node))
-            made = first_assignment(view, instance, best.node, (best.reason,) if is_choice else (), self._time)
+            made = build_first_assignment(view, instance, best.node, (best.reason,) if is_choice else (), self._time)
             made = replace(made, cause="copy_begun", clear_failures=self._intent.clear_failures)
             self._made[best.node] = Decision(made, None, (best.node,))
 
@@ -164,7 +166,7 @@ class _ClonePlanner:
         is_kept = (
             current.cause == "resource_failed"
             and current.clear_failures == self._intent.clear_failures
-            and is_desired_online(self._intent)
+            and should_group_be_online(self._intent)
             and self._view.owner_is_up(current)
             and (barred is None or barred.code not in EVACUATION_REASON_CODES)
             and self._time.wall_s < until_s
@@ -197,7 +199,7 @@ class _ClonePlanner:
         status = view.group_status(current)
         if status is not None and all(one.state in STOPPED_STATES for one in status.resources.values()):
             unfit = violated_constraint(
-                self._state, group, node, requirements_of(self._state, group, runs=False, room=False)
+                self._state, group, node, placement_requirements(self._state, group, runs=False, room=False)
             )
             if unfit is not None:
                 return unfit
@@ -277,7 +279,9 @@ def move_to_required_instances(
     instance that is only restarting causes no move.
     """
     view = placement_state.view
-    why = clone_dependency_obstacle(view, group, current.owner) if is_desired_online(view.intent(group.id)) else None
+    why = (
+        clone_dependency_obstacle(view, group, current.owner) if should_group_be_online(view.intent(group.id)) else None
+    )
     if why is None or why.code == "copy_starts":
         return None
     if group.locked_from_moving:
@@ -286,5 +290,5 @@ def move_to_required_instances(
     if best is None or clone_dependency_obstacle(view, group, best.node) is not None:
         others = (one for one in against if one.node != current.owner)
         return DecisionResult(waits=(why, Reason(code="nowhere_to_go"), *others))
-    made = stop_assignment(current, best.node, "followed", (why, best.reason), time)
-    return assignment_result(replace(made, no_failback_to=current.no_failback_to), current.owner, best.node)
+    made = build_stop_assignment(current, best.node, "followed", (why, best.reason), time)
+    return result_from_assignment(replace(made, no_failback_to=current.no_failback_to), current.owner, best.node)

@@ -11,16 +11,16 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.core.eligibility.checks import node_check_penalty
-from quorate.core.failover.decision import Decision, DecisionResult, incarnation_of, stop_assignment
+from quorate.core.failover.decision import Decision, DecisionResult, build_stop_assignment, incarnation_of
 from quorate.core.failover.failover_limits import failed_node_retry_at_s
 from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
-from quorate.model.resources.workload import Assignment, GroupSpec, Reason, is_desired_online
+from quorate.model.resources.workload import Assignment, GroupSpec, Reason, should_group_be_online
 
-RECHECK_INTERVAL_S: Final = 30.0
+COLOCATION_RECHECK_INTERVAL_S: Final = 30.0
 MoveDecider = Callable[[GroupSpec, frozenset[int]], DecisionResult | None]
 """Callback that decides whether a group moves off its owner. The second argument is the excluded nodes."""
 
@@ -52,13 +52,13 @@ def move_with_colocated_groups(
     result = leave(replace(group, affinity_enforced=False, demand=dict(demand)), excluded)
     if result is None or not result.decisions:  # a companion's change alone does not re-evaluate this group
         waiting = result or DecisionResult()
-        due_s = min(waiting.next_check_s or math.inf, time.wall_s + RECHECK_INTERVAL_S)
+        due_s = min(waiting.next_check_s or math.inf, time.wall_s + COLOCATION_RECHECK_INTERVAL_S)
         return replace(waiting, next_check_s=due_s) if excluded else result
     to, decisions = result.decisions[0].assignment.to, list(result.decisions)
     for other in bound:
         own = view.assignments[other.id].record
         why = Reason(code="companions_elsewhere", node=current.owner, subject=", ".join(other.affinity_class_names))
-        made = replace(stop_assignment(own, to, "followed", (why,), time), no_failback_to=own.no_failback_to)
+        made = replace(build_stop_assignment(own, to, "followed", (why,), time), no_failback_to=own.no_failback_to)
         decisions.append(Decision(made, guarded_nodes=(current.owner, to)))
     return DecisionResult(tuple(decisions))
 
@@ -69,7 +69,9 @@ def _bound_groups(state: PlacementState, group: GroupSpec, owner: int) -> list[G
         return []
     view, found = state.view, [group]
     owned = (own for own, known in sorted(view.assignments.items()) if known.record.owner == owner)
-    others = [view.groups[own].record for own in owned if own in view.groups and is_desired_online(view.intent(own))]
+    others = [
+        view.groups[own].record for own in owned if own in view.groups and should_group_be_online(view.intent(own))
+    ]
     for one in found:  # the list grows
         names = set(map(str.casefold, one.affinity_class_names))
         found += [o for o in others if names & set(map(str.casefold, o.affinity_class_names)) and o not in found]

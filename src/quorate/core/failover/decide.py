@@ -20,14 +20,14 @@ from quorate.core.failover.colocation import move_with_colocated_groups
 from quorate.core.failover.decision import (
     NO_CHANGE,
     DecisionResult,
-    assignment_result,
-    first_assignment,
-    run_assignment,
-    stop_assignment,
+    build_first_assignment,
+    build_run_assignment,
+    build_stop_assignment,
+    result_from_assignment,
 )
 from quorate.core.failover.failed_check import blocking_failed_check, move_off_failing_node
 from quorate.core.failover.failover_limits import (
-    MAX_BACKOFF_STEPS,
+    MAX_FAILOVER_BACKOFF_STEPS,
     failover_limit,
     next_failover_at_s,
     recent_failovers,
@@ -65,8 +65,8 @@ from quorate.model.resources.workload import (
     GroupSpec,
     GroupStatus,
     Reason,
-    is_desired_online,
     is_in_desired_state,
+    should_group_be_online,
 )
 
 
@@ -131,7 +131,7 @@ def _decide_placed_group(
         return NO_CHANGE
     if current.returns_to or current.failed_starts:
         return finish_successful_move(current)
-    if not is_desired_online(view.intent(group.id)) or _resource_lock(view, group, status) is not None:
+    if not should_group_be_online(view.intent(group.id)) or _resource_lock(view, group, status) is not None:
         return NO_CHANGE
     return (
         move_off_failing_node(placement_state, group, current, decision_time)
@@ -163,22 +163,24 @@ def _follow_others(
         return DecisionResult(
             waits=(found, Reason(code="nowhere_to_go"), *(other for other in against if other != found))
         )
-    return assignment_result(
-        stop_assignment(current, best.node, "followed", (found, best.reason), decision_time), current.owner, best.node
+    return result_from_assignment(
+        build_stop_assignment(current, best.node, "followed", (found, best.reason), decision_time),
+        current.owner,
+        best.node,
     )
 
 
 def _place_new_group(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> DecisionResult:
     best, against = choose_node(placement_state, group, "place")
     if best is not None:
-        return assignment_result(
-            first_assignment(placement_state.view, group, best.node, (best.reason,), decision_time), best.node
+        return result_from_assignment(
+            build_first_assignment(placement_state.view, group, best.node, (best.reason,), decision_time), best.node
         )
     hold_candidate, _ = choose_node(placement_state, group, "place", runs=False)
     if hold_candidate is None:
         return DecisionResult((), against)
-    return assignment_result(
-        first_assignment(placement_state.view, group, hold_candidate.node, against, decision_time, phase="hold"),
+    return result_from_assignment(
+        build_first_assignment(placement_state.view, group, hold_candidate.node, against, decision_time, phase="hold"),
         hold_candidate.node,
     )
 
@@ -222,9 +224,9 @@ def _decide_stopping_group(
         ):
             return hold_or_preempt(placement_state, group, current, current.cause, reasons, decision_time)
     made = replace(
-        run_assignment(view, current, node, current.cause, reasons, decision_time), returns_to=current.returns_to
+        build_run_assignment(view, current, node, current.cause, reasons, decision_time), returns_to=current.returns_to
     )
-    return assignment_result(made, current.owner, node, finishes_move=move if current.cause == "moved" else None)
+    return result_from_assignment(made, current.owner, node, finishes_move=move if current.cause == "moved" else None)
 
 
 def _mode(cause: str) -> PlacementMode:
@@ -269,7 +271,9 @@ def _decide_requested_leave(
                 waits=(why, Reason(code="nowhere_to_go"), *(other for other in against if other != why))
             )
         to, chosen = best.node, best.reason
-    return assignment_result(stop_assignment(current, to, "drained", (why, chosen), decision_time), current.owner, to)
+    return result_from_assignment(
+        build_stop_assignment(current, to, "drained", (why, chosen), decision_time), current.owner, to
+    )
 
 
 def _fail_over(
@@ -312,13 +316,13 @@ def _fail_over(
     searches = status is not None and status.is_first_start
     failed_starts = tuple(at for at in current.failed_starts if at in recent)
     made = replace(
-        stop_assignment(current, best.node, "resource_failed", (why, best.reason), decision_time),
-        failovers=(*recent, decision_time.wall_s)[-limit - MAX_BACKOFF_STEPS :],
+        build_stop_assignment(current, best.node, "resource_failed", (why, best.reason), decision_time),
+        failovers=(*recent, decision_time.wall_s)[-limit - MAX_FAILOVER_BACKOFF_STEPS :],
         failed_starts=(*failed_starts, decision_time.wall_s) if searches else failed_starts,
         clear_failures=intent.clear_failures,
         no_failback_to=(*(r for r in current.no_failback_to if (r.code, r.node) != (stay.code, stay.node)), stay),
     )
-    return assignment_result(made, current.owner, best.node)
+    return result_from_assignment(made, current.owner, best.node)
 
 
 # Move a group to the node whose existing data an administrator has chosen to adopt (decision 0250).
@@ -348,4 +352,6 @@ def _move_to_adopted_data(
     )
     if against is not None:
         return DecisionResult(waits=(why, against))
-    return assignment_result(stop_assignment(current, node, "data_found", (why,), decision_time), current.owner, node)
+    return result_from_assignment(
+        build_stop_assignment(current, node, "data_found", (why,), decision_time), current.owner, node
+    )

@@ -52,14 +52,14 @@ def incarnation_of(view: ClusterView, node: int) -> str:
     return known.record.incarnation if known else ""
 
 
-def assignment_result(
+def result_from_assignment(
     made: Assignment, *guarded_nodes: int, finishes_move: GroupMoveRequest | None = None
 ) -> DecisionResult:
     """Wrap the single new group assignment `made` in a `DecisionResult`."""
     return DecisionResult((Decision(made, finishes_move, tuple(dict.fromkeys(guarded_nodes))),))
 
 
-def first_assignment(
+def build_first_assignment(
     view: ClusterView,
     group: GroupSpec,
     owner: int,
@@ -86,7 +86,7 @@ def first_assignment(
     )
 
 
-def run_assignment(
+def build_run_assignment(
     view: ClusterView,
     current: Assignment,
     owner: int,
@@ -116,7 +116,7 @@ def run_assignment(
     )
 
 
-def stop_assignment(
+def build_stop_assignment(
     current: Assignment, to: int, cause: str, reasons: tuple[Reason, ...], decision_time: DecisionTime
 ) -> Assignment:
     """Build the assignment record that tells the owner to stop the group, so that the group can move."""

@@ -7,7 +7,13 @@ target node has been up for some time.
 from __future__ import annotations
 
 from quorate.core.eligibility.checks import node_check_obstacle
-from quorate.core.failover.decision import NO_CHANGE, DecisionResult, assignment_result, incarnation_of, stop_assignment
+from quorate.core.failover.decision import (
+    NO_CHANGE,
+    DecisionResult,
+    build_stop_assignment,
+    incarnation_of,
+    result_from_assignment,
+)
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import INTER_GROUP_REASON_CODES, anti_affinity_conflict
 from quorate.core.placement.state import PlacementState
@@ -97,7 +103,9 @@ def _fail_back_to(
     if node in placement_state.failback_targets:
         return DecisionResult(waits=(Reason(code="failback_one_by_one", node=node),))
     why = Reason(code="preferred_owner_back", node=node, detail=str(rank))
-    return assignment_result(stop_assignment(current, node, "failback", (why,), decision_time), current.owner, node)
+    return result_from_assignment(
+        build_stop_assignment(current, node, "failback", (why,), decision_time), current.owner, node
+    )
 
 
 def _after_drain(
@@ -113,5 +121,5 @@ def _after_drain(
     found = placement_violation(placement_state, group, home) or node_check_obstacle(placement_state.view, group, home)
     if found is not None:
         return None, found
-    made = stop_assignment(current, home, "failback", (Reason(code="drain_over", node=home),), decision_time)
-    return assignment_result(made, current.owner, home), None
+    made = build_stop_assignment(current, home, "failback", (Reason(code="drain_over", node=home),), decision_time)
+    return result_from_assignment(made, current.owner, home), None

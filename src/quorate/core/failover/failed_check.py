@@ -16,7 +16,7 @@ from quorate.core.eligibility.checks import (
     node_check_obstacle,
 )
 from quorate.core.failover.colocation import move_with_colocated_groups
-from quorate.core.failover.decision import DecisionResult, assignment_result, incarnation_of, stop_assignment
+from quorate.core.failover.decision import DecisionResult, build_stop_assignment, incarnation_of, result_from_assignment
 from quorate.core.failover.failover_limits import failed_node_retry_at_s
 from quorate.core.placement.choose import choose_node, rank_nodes
 from quorate.core.placement.filters import INTER_GROUP_REASON_CODES
@@ -74,8 +74,10 @@ def _leave(
             return DecisionResult(waits=(why, Reason(code="check_repeated", node=best.node, subject=gain.subject)))
     if not group.is_core and placement_state.drain_limit_reached(current.owner):
         return DecisionResult(waits=(why, Reason(code="drain_limit", node=current.owner)))
-    made = stop_assignment(current, best.node, "check_failed", (why, best.reason), decision_time)
-    return assignment_result(replace(made, no_failback_to=tried, returns_to=current.owner), current.owner, best.node)
+    made = build_stop_assignment(current, best.node, "check_failed", (why, best.reason), decision_time)
+    return result_from_assignment(
+        replace(made, no_failback_to=tried, returns_to=current.owner), current.owner, best.node
+    )
 
 
 def blocking_failed_check(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:

@@ -11,16 +11,23 @@ from typing import Final
 from quorate.core.group_run.restart_policy import FIRST_RETRY_DELAY_S, retry_backoff_s
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
-from quorate.model.resources.resource_type import NEVER_MS
-from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, GroupStatus, Reason, is_desired_online
+from quorate.model.resources.resource_type import UINT32_MAX
+from quorate.model.resources.workload import (
+    Assignment,
+    GroupIntent,
+    GroupSpec,
+    GroupStatus,
+    Reason,
+    should_group_be_online,
+)
 
-MAX_BACKOFF_STEPS: Final = 32
+MAX_FAILOVER_BACKOFF_STEPS: Final = 32
 """How many failovers beyond the limit are remembered. More would not lengthen the backoff."""
 
 
 def requested_failover_reason(status: GroupStatus | None, intent: GroupIntent) -> Reason | None:
     """Return the owner's reason for requesting a failover; None if there is none, or a user has cleared it."""
-    is_valid = status is not None and status.clear_failures == intent.clear_failures and is_desired_online(intent)
+    is_valid = status is not None and status.clear_failures == intent.clear_failures and should_group_be_online(intent)
     return status.gives_up if status is not None and is_valid else None
 
 
@@ -58,7 +65,7 @@ def next_failover_at_s(view: ClusterView, group: GroupSpec, current: Assignment,
     return min(period_ends_s, time.clamp_to_past(recent[-1]) + failover_backoff_s(view, group, len(recent) - limit))
 
 
-def failover_backoff_s(view: ClusterView, group: GroupSpec, before: int = MAX_BACKOFF_STEPS) -> float:
+def failover_backoff_s(view: ClusterView, group: GroupSpec, before: int = MAX_FAILOVER_BACKOFF_STEPS) -> float:
     """Return the seconds that a group must wait for its next failover after reaching its failover limit.
 
     `before` is the number of failovers beyond the limit; the default gives the longest wait. The result is at least
@@ -66,7 +73,7 @@ def failover_backoff_s(view: ClusterView, group: GroupSpec, before: int = MAX_BA
     """
     critical = [spec for spec in view.resources_of.get(group.id, {}).values() if spec.critical]
     pauses_s = (
-        math.inf if one.retry_period_on_failure_ms == NEVER_MS else retry_backoff_s(one, before) for one in critical
+        math.inf if one.retry_period_on_failure_ms == UINT32_MAX else retry_backoff_s(one, before) for one in critical
     )
     return max([FIRST_RETRY_DELAY_S, *pauses_s])
 

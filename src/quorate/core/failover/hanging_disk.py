@@ -14,9 +14,9 @@ from quorate.core.placement.choose import rank_nodes
 from quorate.core.quorum.quorum_health import keeps_quorum_without
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.resources.workload import is_desired_online
+from quorate.model.resources.workload import should_group_be_online
 
-NODE_RESET_DELAY_S: Final = 15.0
+HUNG_DISK_RESET_DELAY_S: Final = 15.0
 """Seconds between a node's report of a hung disk and its reset. If the array hangs, other nodes report meanwhile."""
 
 
@@ -26,7 +26,7 @@ def may_reset_node(view: ClusterView, node: int, group: str, wall_s: float) -> b
         return False
     spec = replace(view.groups[group].record, affinity_enforced=False)  # colocated groups are lost with it
     return (
-        is_desired_online(view.intent(group))
+        should_group_be_online(view.intent(group))
         and maintenance_reason(view, group, node, wall_s) is None
         and spec.priority != 0
         and spec.failover_threshold != 0

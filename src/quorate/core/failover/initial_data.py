@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.eligibility.missing_types import missing_type_reason
-from quorate.core.failover.decision import DecisionResult, assignment_result, stop_assignment
+from quorate.core.failover.decision import DecisionResult, build_stop_assignment, result_from_assignment
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.replicas import durability_policy_of, possible_owner_nodes
@@ -83,6 +83,6 @@ def move_to_initial_data(
         return None
     if (against := placement_violation(placement_state, group, why.node)) is not None:
         return DecisionResult(waits=(against,))
-    return assignment_result(
-        stop_assignment(current, why.node, "data_found", (why,), decision_time), current.owner, why.node
+    return result_from_assignment(
+        build_stop_assignment(current, why.node, "data_found", (why,), decision_time), current.owner, why.node
     )

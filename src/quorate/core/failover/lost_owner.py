@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
-from quorate.core.failover.decision import DecisionResult, assignment_result, run_assignment
+from quorate.core.failover.decision import DecisionResult, build_run_assignment, result_from_assignment
 from quorate.core.failover.on_hold import hold_or_preempt
 from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.network.blocked_heartbeats import is_blocked_from_joining
@@ -17,7 +17,7 @@ from quorate.core.network.discovery import timings_of
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
-from quorate.model.resources.workload import Assignment, GroupSpec, Reason, is_desired_online
+from quorate.model.resources.workload import Assignment, GroupSpec, Reason, should_group_be_online
 
 JOINING_NODE_WAIT_S: Final = 10.0
 """Seconds after which groups stop waiting for a node that asks to be admitted.
@@ -32,10 +32,10 @@ def decide_after_owner_loss(
     """Decide which node gets a group whose owner was lost, and whether the group starts there."""
     view = placement_state.view
     intent = view.intent(group.id)
-    wanted = is_desired_online(intent)
+    wanted = should_group_be_online(intent)
     cold = _is_cold_start(placement_state, group)
     by_hand = cold and _requested_since_forming(placement_state, group)
-    if wanted and (waits := cold_start_wait(placement_state, group, current, decision_time)) is not None:
+    if wanted and (waits := decide_cold_start_wait(placement_state, group, current, decision_time)) is not None:
         return waits
     lost = Reason(code="owner_lost", node=current.owner, detail=_proof(placement_state, current.owner))
     started = cold and view.formed is not None and not view.formed.record.machine_kept_running
@@ -52,10 +52,10 @@ def decide_after_owner_loss(
     if runs and _may_be_lost_too(placement_state, group, current, node, decision_time):
         return DecisionResult(waits=(Reason(code="target_silent", node=node),), next_check_s=decision_time.wall_s + 0.2)
     reasons = (lost, *((refusal,) if refusal is not None else ()), reason, *against)
-    made = run_assignment(
+    made = build_run_assignment(
         view, current, node, "node_lost", reasons, decision_time, phase="hold" if refusal is not None else "run"
     )
-    return assignment_result(made, current.owner, node, finishes_move=intent.move)
+    return result_from_assignment(made, current.owner, node, finishes_move=intent.move)
 
 
 def _may_be_lost_too(
@@ -90,7 +90,7 @@ def _requested_since_forming(placement_state: PlacementState, group: GroupSpec) 
     return formed is not None and known is not None and known.revision > formed.revision
 
 
-def cold_start_wait(
+def decide_cold_start_wait(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Make a group wait for its preferred or last owner after a cold start; None if it need not wait.

@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from quorate.core.failover.decision import (
     DecisionResult,
-    assignment_result,
+    build_run_assignment,
+    build_stop_assignment,
     incarnation_of,
-    run_assignment,
-    stop_assignment,
+    result_from_assignment,
 )
 from quorate.core.failover.failed_check import blocking_failed_check
 from quorate.core.failover.failover_limits import requested_failover_reason
 from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.placement.choose import choose_node, placement_violation
-from quorate.core.placement.filters import CONSTRAINT_REASON_CODES, requirements_of, violated_constraint
+from quorate.core.placement.filters import CONSTRAINT_REASON_CODES, placement_requirements, violated_constraint
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
@@ -29,8 +29,8 @@ from quorate.model.resources.workload import (
     GroupMoveRequest,
     GroupSpec,
     Reason,
-    is_desired_online,
     should_be_online,
+    should_group_be_online,
 )
 
 
@@ -64,10 +64,10 @@ def decide_move(
     if found is not None and move.queue and found.code != "locked_from_moving":
         return DecisionResult(waits=(Reason(code="move_queued", node=move.to), found))
     if found is not None and (barred := _start_constraint(placement_state, group, current)) is not None:
-        on_hold = run_assignment(
+        on_hold = build_run_assignment(
             view, current, current.owner, current.cause, (why, found, barred), decision_time, phase="hold"
         )
-        return assignment_result(on_hold, current.owner, finishes_move=move)
+        return result_from_assignment(on_hold, current.owner, finishes_move=move)
     if found is not None or target == current.owner:
         return _finish_without_move(current, move, (why, found or Reason(code="already_there", node=target)))
     # Block the failback to the preferred owners until they restart. Otherwise it would undo this move.
@@ -75,13 +75,13 @@ def decide_move(
         Reason(code="moved_by_hand", node=node, detail=incarnation_of(view, node)) for node in group.preferred_owners
     )
     made = replace(
-        stop_assignment(current, target, "moved", (why, chosen), decision_time),
+        build_stop_assignment(current, target, "moved", (why, chosen), decision_time),
         failovers=(),
         clear_failures=view.intent(group.id).clear_failures,
         no_failback_to=() if move.starts else stay,
         returns_to=current.owner if move.return_on_error or replicated_resource(view, group.id) else 0,
     )
-    return assignment_result(made, current.owner, target)
+    return result_from_assignment(made, current.owner, target)
 
 
 def _start_constraint(placement_state: PlacementState, group: GroupSpec, current: Assignment) -> Reason | None:
@@ -104,10 +104,10 @@ def move_off_unsuitable_owner(
     status = view.group_status(current)
     if status is None or any(one.state not in STOPPED_STATES for one in status.resources.values()):
         return None
-    if not is_desired_online(view.intent(group.id)):
+    if not should_group_be_online(view.intent(group.id)):
         return None
     why = violated_constraint(
-        placement_state, group, current.owner, requirements_of(placement_state, group, runs=False, room=False)
+        placement_state, group, current.owner, placement_requirements(placement_state, group, runs=False, room=False)
     )
     if why is None:
         return None
@@ -116,12 +116,14 @@ def move_off_unsuitable_owner(
     best, against = choose_node(placement_state, group, "place")
     if best is None:
         return DecisionResult(waits=(why, Reason(code="nowhere_to_go"), *(one for one in against if one != why)))
-    made = stop_assignment(current, best.node, "cannot_run", (why, best.reason), decision_time)
-    return assignment_result(made, current.owner, best.node)
+    made = build_stop_assignment(current, best.node, "cannot_run", (why, best.reason), decision_time)
+    return result_from_assignment(made, current.owner, best.node)
 
 
 def _finish_without_move(current: Assignment, move: GroupMoveRequest, reasons: tuple[Reason, ...]) -> DecisionResult:
-    return assignment_result(replace(current, reasons=(*current.reasons, *reasons)), current.owner, finishes_move=move)
+    return result_from_assignment(
+        replace(current, reasons=(*current.reasons, *reasons)), current.owner, finishes_move=move
+    )
 
 
 def cancel_move(
@@ -129,8 +131,8 @@ def cancel_move(
 ) -> DecisionResult:
     """Cancel a move that has begun: the group starts again on the node on which it is stopping."""
     why = Reason(code="move_cancelled", subject=move.author, detail=move.reason)
-    made = run_assignment(placement_state.view, current, current.owner, "cancelled", (why,), decision_time)
-    return assignment_result(replace(made, no_failback_to=(), drained_from=0), current.owner, finishes_move=move)
+    made = build_run_assignment(placement_state.view, current, current.owner, "cancelled", (why,), decision_time)
+    return result_from_assignment(replace(made, no_failback_to=(), drained_from=0), current.owner, finishes_move=move)
 
 
 def roll_back_failed_move(
@@ -141,11 +143,13 @@ def roll_back_failed_move(
     why = _failed_start(placement_state.view, current) if home and home != current.owner else None
     if why is None or placement_violation(placement_state, group, home) is not None:
         return None
-    back = stop_assignment(current, home, "returned", (why, Reason(code="returns_on_error", node=home)), decision_time)
+    back = build_stop_assignment(
+        current, home, "returned", (why, Reason(code="returns_on_error", node=home)), decision_time
+    )
     stay = current.no_failback_to
     if current.cause == "check_failed":  # otherwise the check would send the group to this node again
         stay = (*stay, Reason(code="failed_there", node=current.owner, detail=current.incarnation))
-    return assignment_result(replace(back, no_failback_to=stay), current.owner, home)
+    return result_from_assignment(replace(back, no_failback_to=stay), current.owner, home)
 
 
 def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
@@ -173,4 +177,4 @@ def finish_successful_move(current: Assignment) -> DecisionResult:
     Failovers caused by failed starts no longer count toward the failover limit, because they interrupted no service.
     """
     failovers = tuple(at for at in current.failovers if at not in current.failed_starts)
-    return assignment_result(replace(current, returns_to=0, failovers=failovers, failed_starts=()), current.owner)
+    return result_from_assignment(replace(current, returns_to=0, failovers=failovers, failed_starts=()), current.owner)

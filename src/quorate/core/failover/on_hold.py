@@ -9,12 +9,18 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.failover.decision import NO_CHANGE, Decision, DecisionResult, assignment_result, run_assignment
+from quorate.core.failover.decision import (
+    NO_CHANGE,
+    Decision,
+    DecisionResult,
+    build_run_assignment,
+    result_from_assignment,
+)
 from quorate.core.placement.choose import choose_node
 from quorate.core.placement.preemption import plan_preemption
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
-from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, is_desired_online
+from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, should_group_be_online
 
 NO_AUTOSTART_REASON_CODES: Final = frozenset({"priority_zero", "cold_start_off", "all_stay_offline"})
 """Reason codes of settings that keep a group stopped (on hold) until a user starts it."""
@@ -38,7 +44,9 @@ def hold_or_preempt(
     if hold_candidate is None or (here and current.phase != "stop"):
         return DecisionResult(made_room, against, room_on_node=room_on_node)
     node = current.owner if here else hold_candidate.node
-    held = run_assignment(placement_state.view, current, node, cause, (*why, *against), decision_time, phase="hold")
+    held = build_run_assignment(
+        placement_state.view, current, node, cause, (*why, *against), decision_time, phase="hold"
+    )
     return DecisionResult((*made_room, Decision(held, None, (current.owner, node))), against, room_on_node=room_on_node)
 
 
@@ -52,9 +60,9 @@ def decide_held_group(
     """Start a group that was kept stopped, as soon as a node can take it and no setting forbids the start."""
     view = placement_state.view
     intent = view.intent(group.id)
-    if not is_desired_online(intent):
-        return assignment_result(
-            run_assignment(view, current, current.owner, "released", (Reason(code="not_wanted"),), decision_time),
+    if not should_group_be_online(intent):
+        return result_from_assignment(
+            build_run_assignment(view, current, current.owner, "released", (Reason(code="not_wanted"),), decision_time),
             current.owner,
         )
     by_hand = intent.clear_failures != current.clear_failures  # a user started the group after it was put on hold
@@ -69,8 +77,8 @@ def decide_held_group(
         return DecisionResult(made_room, against, room_on_node=room_on_node)
     code = "asked_for" if setting is not None else "room_again"
     reasons = (Reason(code=code, node=best.node), best.reason)
-    return assignment_result(
-        run_assignment(view, current, best.node, "released", reasons, decision_time), current.owner, best.node
+    return result_from_assignment(
+        build_run_assignment(view, current, best.node, "released", reasons, decision_time), current.owner, best.node
     )
 
 
@@ -87,7 +95,7 @@ def _preempt(
         why = Reason(code="preempted", node=current.owner, subject=group.name, detail=str(group.priority))
         found.append(
             Decision(
-                run_assignment(view, current, current.owner, "preempted", (why,), decision_time, phase="hold"),
+                build_run_assignment(view, current, current.owner, "preempted", (why,), decision_time, phase="hold"),
                 None,
                 (current.owner,),
             )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from quorate.core.eligibility.unit_control import clean_stop_reason
+from quorate.core.eligibility.unit_control import kill_unsafe_reason
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.view.cluster_view import ClusterView
@@ -27,7 +27,7 @@ def disk_resources(view: ClusterView) -> frozenset[str]:
         for own, known in view.stored_resources.items()
         if known.record.type in DISK_TYPES
         or known.record.type in DISK_OCF_AGENTS
-        or clean_stop_reason(view, known.record)
+        or kill_unsafe_reason(view, known.record)
     )
 
 

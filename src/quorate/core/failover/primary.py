@@ -14,27 +14,27 @@ from quorate.core.failover.decision import (
     Decision,
     DecisionResult,
     PrimaryChange,
-    assignment_result,
-    run_assignment,
-    stop_assignment,
+    build_run_assignment,
+    build_stop_assignment,
+    result_from_assignment,
 )
 from quorate.core.failover.replica_reports import (
     STANDBY_REPORT_TIMEOUT_S,
     ReplicaReports,
     is_awaiting_standbys,
     missing_replica_reasons,
+    position_report_deadline_s,
     primary_data_loss_reason,
     replica_reports,
     replica_statuses,
     replicated_resource,
-    report_deadline_s,
 )
 from quorate.core.fencing.required_proof import unfenced_primaries
 from quorate.core.placement.choose import choose_node, placement_violation, rank_nodes
 from quorate.core.placement.replicas import durability_policy_of, is_primary_running
 from quorate.core.placement.state import PlacementState
 from quorate.core.replication.primary_election import (
-    missing_reports,
+    missing_position_reports,
     most_advanced_node,
     with_new_primary,
     without_discarded_replicas,
@@ -86,7 +86,9 @@ def move_off_node_with_lost_data(
         return None
     best, _ = choose_node(placement_state, group, "failover", owner=current.owner, without=frozenset({current.owner}))
     to = best.node if best is not None else current.owner
-    return assignment_result(stop_assignment(current, to, "resource_failed", (why,), decision_time), current.owner, to)
+    return result_from_assignment(
+        build_stop_assignment(current, to, "resource_failed", (why,), decision_time), current.owner, to
+    )
 
 
 def move_off_never_primary_node(
@@ -107,8 +109,8 @@ def move_off_never_primary_node(
     if best is None or (spec.id in view.replication and not is_primary_running(view, spec)):
         return None  # the choice could fall on the same node again
     why = (Reason(code="never_primary", node=current.owner, subject=spec.name), best.reason)
-    return assignment_result(
-        stop_assignment(current, best.node, "cannot_run", why, decision_time), current.owner, best.node
+    return result_from_assignment(
+        build_stop_assignment(current, best.node, "cannot_run", why, decision_time), current.owner, best.node
     )
 
 
@@ -122,14 +124,16 @@ def choose_primary(
     view = placement_state.view
     found = replica_reports(view, current)
     if found is None:  # the resource was deleted meanwhile
-        made = run_assignment(view, current, current.to or current.owner, current.cause, current.reasons, decision_time)
+        made = build_run_assignment(
+            view, current, current.to or current.owner, current.cause, current.reasons, decision_time
+        )
         return DecisionResult((Decision(made, None, (made.owner,)),))
     missing = missing_replica_reasons(view, found)
     accepted = _accepted_loss(view, found.spec, current) if missing else None
     if missing and (accepted is None or not found.positions):
         return DecisionResult(waits=missing)
     if accepted is not None and decision_time.wall_s < (
-        until_s := report_deadline_s(view, current, found, decision_time)
+        until_s := position_report_deadline_s(view, current, found, decision_time)
     ):
         return DecisionResult(waits=(accepted, *missing), next_check_s=until_s)
     until_s = decision_time.clamp_to_past(current.at_s) + STANDBY_REPORT_TIMEOUT_S
@@ -154,7 +158,7 @@ def _with_newest_replica(
         barred = (Reason(code="never_primary", node=node, subject=found.spec.name) for node in sorted(found.positions))
         return DecisionResult(waits=(*missing_replica_reasons(view, found), *barred))
     others = {node: position for node, position in positions.items() if node != current.owner}
-    if current.cause == "returned" and others and not missing_reports(found.record, others):
+    if current.cause == "returned" and others and not missing_position_reports(found.record, others):
         positions = others  # the failed primary can be the newest, although it has acknowledged nothing that they lack
     positions = positions if accepted is not None else without_discarded_replicas(found.record, positions)
     top = max(positions.values())
@@ -173,7 +177,7 @@ def _with_newest_replica(
     has_everything = accepted is None and found.spec.keeps_acknowledged_changes
     chosen = Reason(code="has_every_change" if has_everything else "newest_answer", node=owner, subject=found.spec.name)
     why = (chosen,) if accepted is None else (*missing_replica_reasons(view, found), accepted, chosen)
-    made = run_assignment(view, current, owner, current.cause, (*current.reasons, *why), decision_time)
+    made = build_run_assignment(view, current, owner, current.cause, (*current.reasons, *why), decision_time)
     made = replace(made, returns_to=current.returns_to)
     record = with_new_primary(found.record, owner, positions, policy, after_loss=accepted is not None)
     return DecisionResult((Decision(made, None, (owner,), PrimaryChange(found.spec.id, record)),))

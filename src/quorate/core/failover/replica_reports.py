@@ -6,7 +6,11 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.core.placement.replicas import has_replica
-from quorate.core.replication.primary_election import MissingPositionReports, missing_reports, reported_positions
+from quorate.core.replication.primary_election import (
+    MissingPositionReports,
+    missing_position_reports,
+    reported_positions,
+)
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import node_name
@@ -51,13 +55,13 @@ def replica_reports(view: ClusterView, current: Assignment) -> ReplicaReports | 
     if spec is None or known is None:
         return None
     positions = reported_positions(replica_statuses(view, spec.id), known.record, current.number)
-    missing = missing_reports(known.record, positions)
+    missing = missing_position_reports(known.record, positions)
     if not positions and not missing:
         missing = (MissingPositionReports(primary=current.owner, nodes=(), needed=0),)
     return ReplicaReports(spec=spec, record=known.record, positions=positions, missing=missing)
 
 
-def report_deadline_s(
+def position_report_deadline_s(
     view: ClusterView, current: Assignment, found: ReplicaReports, decision_time: DecisionTime
 ) -> float:
     """Return the Unix time until which a primary election waits for position reports; 0.0 if none is due."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.eligibility.unit_control import clean_stop_reason
+from quorate.core.eligibility.unit_control import kill_unsafe_reason
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.cluster.membership import StopProof
@@ -48,7 +48,7 @@ def resource_proof_level(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
     """Return the evidence that a lost node has stopped which the resource needs before it can fail over."""
     if _is_on_replicated_disk(view, spec):
         return "lease"  # each node writes to a separate disk (decision 0267)
-    return "watchdog" if spec.required_proof == "lease" and clean_stop_reason(view, spec) else spec.required_proof
+    return "watchdog" if spec.required_proof == "lease" and kill_unsafe_reason(view, spec) else spec.required_proof
 
 
 def _is_on_replicated_disk(view: ClusterView, spec: ResourceSpec) -> bool:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.core.authority.step_context import attestation_of
+from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.authority.timings import Timings
 from quorate.core.fencing.required_proof import groups_awaiting_fencing
 from quorate.core.view.cluster_view import ClusterView
@@ -49,12 +49,17 @@ def fence_targets(view: ClusterView, me: int, *, leads: bool) -> tuple[FenceTarg
     found: list[FenceTarget] = []
     left = view.authority.expulsions_left
     if left is not None:  # a node that was reported off and will be declared down counts already
-        left -= sum(1 for known in view.authority.up().values() if attestation_of(known.record) is not None)
+        left -= sum(1 for known in view.authority.up().values() if power_off_attestation_of(known.record) is not None)
     for node, known in sorted(view.authority.up().items()):
         if left is not None and len(found) >= left and node not in view.authority.joins:
             continue  # too many nodes were declared down recently (`core.membership.expulsion_limit`)
         suspicion = known.record.suspicion
-        if node == me or suspicion is None or attestation_of(known.record) is not None or _is_back(view, known.record):
+        if (
+            node == me
+            or suspicion is None
+            or power_off_attestation_of(known.record) is not None
+            or _is_back(view, known.record)
+        ):
             continue
         ours = suspicion.author == me and suspicion.epoch == view.authority.epoch
         if (ours or leads) and fence_levels(view, node):
@@ -118,7 +123,7 @@ def matches_fence_target(record: MemberRecord, target: FenceTarget) -> bool:
     )
 
 
-def fencing_transaction(
+def fence_success_transaction(
     view: ClusterView, target: FenceTarget, by: str, at: str
 ) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
     """Return the transaction that records a successful fencing; empty if the node no longer needs fencing."""

@@ -15,7 +15,7 @@ from quorate.core.fencing.available_proof import can_fence_automatically
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.forecast.replicas import groups_losing_required_replicas
 from quorate.core.forecast.simulate import ForecastBaseline, ForecastStep, ForecastStepKind, Prediction, predict
-from quorate.core.quorum.quorum_health import can_renew_without_store, failure_tolerance_after, keeps_quorum_without
+from quorate.core.quorum.quorum_health import can_renew_without_store, failure_tolerance_without, keeps_quorum_without
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
@@ -73,7 +73,7 @@ def predict_loss(
         lost_voters,
         keeps,
         found,
-        failure_tolerance_after(view, frozenset(lost_voters)),
+        failure_tolerance_without(view, frozenset(lost_voters)),
         waiting,
         tuple(_net_steps(view, changed_copy, found)),
         commits_wait,

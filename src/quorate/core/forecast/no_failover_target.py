@@ -13,13 +13,13 @@ from typing import Final
 from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.simulate import predict_baseline
 from quorate.core.membership.quarantine import quarantined_joining_nodes
-from quorate.core.placement.filters import Requirements, affinity_nodes, requirements_of, violated_constraint
+from quorate.core.placement.filters import Requirements, affinity_nodes, placement_requirements, violated_constraint
 from quorate.core.placement.preemption import groups_to_preempt, may_preempt
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.workload import GroupSpec, is_desired_online
+from quorate.model.resources.workload import GroupSpec, should_group_be_online
 
 MAX_SIMULATED_NODE_GROUP_PAIRS: Final = 1000
 """The largest product of nodes and groups that is fully simulated; above it, an approximate search is used. This
@@ -67,7 +67,7 @@ def search_groups_without_target(
     left_out = 0
     for group, known in sorted(view.stored_groups.items(), key=lambda item: (-item[1].record.priority, item[0])):
         assignment = view.assignments.get(group)
-        if assignment is None or assignment.record.phase != "run" or not is_desired_online(view.intent(group)):
+        if assignment is None or assignment.record.phase != "run" or not should_group_be_online(view.intent(group)):
             continue
         if not view.owner_is_up(assignment.record):
             continue
@@ -101,7 +101,7 @@ class _TargetSearch:
         if group.affinity_enforced and affinity_nodes(placement_state, group) == {owner}:
             # the colocated groups would be lost with this one, and move together with it
             group = replace(group, affinity_enforced=False)
-        requirements = requirements_of(placement_state, group, runs=True, room=True)
+        requirements = placement_requirements(placement_state, group, runs=True, room=True)
         if requirements.is_unconstrained:
             return any(node != owner for node in self.nodes)
         classes = (group.anti_affinity_class_names, group.separation_level) if requirements.keeps_out else ()

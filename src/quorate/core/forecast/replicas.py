@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from quorate.core.explain.commits import missing_standbys
 from quorate.core.failover.decision import PrimaryChange
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
-from quorate.core.placement.replicas import has_replica, is_far_behind, is_stalled, lag_of, primary_status
-from quorate.core.replication.primary_election import missing_reports
+from quorate.core.placement.replicas import has_replica, is_far_behind, is_stalled, primary_status, replication_lag
+from quorate.core.replication.primary_election import missing_position_reports
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, replace
@@ -58,8 +58,10 @@ def failover_delays(view: ClusterView, chosen: PrimaryChange) -> Iterator[Reason
         for node, status in statuses.items()
         if status.has_reliable_position and not is_far_behind(view, spec, node)
     }
-    for node in sorted({node for one in missing_reports(record, quick) for node in one.nodes} & statuses.keys()):
-        lag = lag_of(view, spec, node)
+    for node in sorted(
+        {node for one in missing_position_reports(record, quick) for node in one.nodes} & statuses.keys()
+    ):
+        lag = replication_lag(view, spec, node)
         if is_far_behind(view, spec, node):
             state = "it is stalled" if statuses[node].details.stall or lag is None else f"it is {lag.text} behind"
             yield Reason(code="failover_waits_for_replica", node=node, subject=spec.name, detail=state)

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final, Literal
 
-from quorate.core.authority.step_context import attestation_of
+from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.failover.batch import decide_batch, intent_after_decision
 from quorate.core.failover.decide import decide_group
 from quorate.core.failover.decision import Decision
@@ -206,7 +206,7 @@ class _Simulation:
     def _declare_down_confirmed(self) -> None:
         records: list[tuple[str, Value]] = []
         for node, known in sorted(self.view.authority.up().items()):
-            attestation = attestation_of(known.record)
+            attestation = power_off_attestation_of(known.record)
             if attestation is not None:
                 down = altered(
                     known.record, state="down", suspicion=None, proof=attestation.kind, attestation=attestation

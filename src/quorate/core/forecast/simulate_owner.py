@@ -14,7 +14,7 @@ from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, 
 from quorate.core.group_run.probation import known_good_digests
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.group_run.run import GroupController
-from quorate.core.group_run.withdrawal import traffic_withdrawal_of
+from quorate.core.group_run.withdrawal import plan_traffic_withdrawal
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceState, should_be_online
@@ -75,7 +75,7 @@ def simulate_assignment(
     proven_digests = known_good_digests(view, assignment.group)
     reports = last_status.record.resources.values() if last_status is not None else ()
     withdrawal = (
-        traffic_withdrawal_of(view, assignment) if any(one.withdrawn for one in reports) else None
+        plan_traffic_withdrawal(view, assignment) if any(one.withdrawn for one in reports) else None
     )  # new starts succeed
 
     def step(clock: float) -> tuple[tuple[Command, ...], GroupStatus, float | None]:

@@ -16,7 +16,7 @@ from quorate.model.resources.workload import Assignment, GroupIntent
 NO_MAINTENANCE: Mapping[str, ResourceMaintenance] = MappingProxyType({})
 
 
-def active_maintenance(
+def active_maintenance_records(
     intent: GroupIntent, assignment: Assignment | None, wall_s: float
 ) -> Mapping[str, ResourceMaintenance]:
     """Return the unexpired maintenance records of a group's resources, by resource id."""
@@ -34,4 +34,4 @@ def next_resource_maintenance_end_s(active: Mapping[str, ResourceMaintenance]) -
 def resources_in_maintenance(view: ClusterView, group: str, wall_s: float) -> Mapping[str, ResourceMaintenance]:
     """Return the active maintenance records of a group's resources, by resource id."""
     known = view.assignments.get(group)
-    return active_maintenance(view.intent(group), known.record if known is not None else None, wall_s)
+    return active_maintenance_records(view.intent(group), known.record if known is not None else None, wall_s)

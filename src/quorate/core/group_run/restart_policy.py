@@ -15,7 +15,7 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 from quorate.model.resources.workload import ResourceSpec
 
 NoRestartReason = Literal["", "exhausted", "paused", "cannot"]
@@ -52,7 +52,7 @@ class RestartCounts(LocalValue):
     """The times of recent restarts after transient failures."""
 
 
-def update_counts(
+def apply_restart_policy(
     counts: RestartCounts,
     spec: ResourceSpec,
     failure: FailedState,
@@ -104,7 +104,7 @@ def _decide_late_retry(counts: RestartCounts, spec: ResourceSpec, now: float, *,
     if counts.retry_at is not None:
         due = now >= counts.retry_at and not paused
         return replace(counts, retry_at=None, restart_at=now, retries=counts.retries + 1) if due else counts
-    if spec.restart_action == 0 or spec.retry_period_on_failure_ms == NEVER_MS:
+    if spec.restart_action == 0 or spec.retry_period_on_failure_ms == UINT32_MAX:
         return counts
     return replace(counts, retry_at=now + retry_backoff_s(spec, counts.retries))
 

@@ -326,7 +326,7 @@ class GroupController:
                 run.reset_to_offline()  # the host has already terminated the failed resource (ST-04)
                 continue
             assert run.state in ("failed", "cannot_here", "cannot_anywhere")
-            run.counts = restart_policy.update_counts(
+            run.counts = restart_policy.apply_restart_policy(
                 run.counts, spec, run.state, now, paused=paused, is_transient=run.flags.transient_failure
             )
             if run.counts.retry_at is not None and run.starting_digest not in {"", run.digest} and not paused:

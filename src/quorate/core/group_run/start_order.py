@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections import Counter
 from functools import cached_property
 
-from quorate.core.eligibility.unit_control import uncontrolled_unit_reason, units_of
-from quorate.core.group_run.unmanaged import unmanaged_obstacle
+from quorate.core.eligibility.unit_control import systemd_units_of, uncontrolled_unit_reason
+from quorate.core.group_run.unmanaged import unmanaged_server_obstacle
 from quorate.core.view.clones import clone_dependency_obstacle
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime, FutureTimestampTracker
@@ -25,9 +25,9 @@ from quorate.model.resources.workload import (
     GroupSetSpec,
     GroupSpec,
     Reason,
-    is_desired_online,
     is_in_desired_state,
     should_be_online,
+    should_group_be_online,
 )
 
 
@@ -57,9 +57,9 @@ class StartOrder:
             return None
         now, intent = known.record, self.view.intent(group.id)
         members = self.view.resources_of.get(group.id, {}).values()
-        if (unmanaged := unmanaged_obstacle(self.view, now.owner, members)) is not None:
+        if (unmanaged := unmanaged_server_obstacle(self.view, now.owner, members)) is not None:
             return StartWait(unmanaged)
-        units = units_of(members)
+        units = systemd_units_of(members)
         if units and (uncontrolled := uncontrolled_unit_reason(self.view, now, units)) is not None:
             return StartWait(uncontrolled)
         if (
@@ -160,7 +160,7 @@ class StartOrder:
         if instances := self.view.instances.get(group):
             return min(self._started_at_s(instance, never_s, is_online=is_online) for instance in instances.values())
         known, intent = self.view.assignments.get(group), self.view.intent(group)
-        if known is None or known.record.phase != "run" or not is_desired_online(intent):
+        if known is None or known.record.phase != "run" or not should_group_be_online(intent):
             return never_s
         online_s = self._online_since_s(group) if is_online else 0.0
         if online_s is None:

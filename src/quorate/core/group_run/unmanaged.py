@@ -27,7 +27,7 @@ def unmanaged_servers_status(view: ClusterView, node: int) -> UnmanagedServersSt
     return known.record
 
 
-def unmanaged_obstacle(view: ClusterView, owner: int, members: Iterable[ResourceSpec]) -> Reason | None:
+def unmanaged_server_obstacle(view: ClusterView, owner: int, members: Iterable[ResourceSpec]) -> Reason | None:
     """Return why the resources `members` must not start; None if they may.
 
     A resource must not start if it already runs outside the cluster. A VM also waits until the other nodes have
@@ -53,7 +53,7 @@ def _reporting(view: ClusterView, resource: str) -> set[int]:
     return {n for n, known in view.servers.items() if resource in known.record.running and n in view.authority.up()}
 
 
-def vm_action(
+def decide_vm_action(
     view: ClusterView, resource: str, node: int, *, may_stop: bool, lease: LeaseValidity, is_guarded: bool
 ) -> VmAction:
     """Decide whether a VM found running on `node` belongs to the cluster, or must be reported or stopped.

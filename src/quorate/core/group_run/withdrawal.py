@@ -65,7 +65,7 @@ def ingress_resources(view: ClusterView, group: str) -> frozenset[str]:
     return frozenset(own for own, spec in members.items() if spec.type in INGRESS_RESOURCE_TYPES)
 
 
-def traffic_withdrawal_of(view: ClusterView, assignment: Assignment) -> TrafficWithdrawal | None:
+def plan_traffic_withdrawal(view: ClusterView, assignment: Assignment) -> TrafficWithdrawal | None:
     """Return what a clone instance takes offline when unhealthy; None if no other instance is healthy."""
     if not (entries := ingress_resources(view, assignment.group)):
         return None

@@ -13,7 +13,7 @@ from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, warning
 
 BACKUP_RETRY_INTERVAL_S: Final = 300.0
-CLOCK_TOLERANCE_S: Final = 60.0
+BACKUP_CLOCK_SKEW_TOLERANCE_S: Final = 60.0
 
 
 def is_backup_due(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> bool:
@@ -22,7 +22,7 @@ def is_backup_due(cluster: ClusterSpec, status: BackupStatus, now_s: float) -> b
         return False
     interval_s = cluster.backup_interval_min * 60.0
     pause_s = min(interval_s, BACKUP_RETRY_INTERVAL_S) if status.failures else interval_s
-    return not -CLOCK_TOLERANCE_S < now_s - status.tried_at_s < pause_s
+    return not -BACKUP_CLOCK_SKEW_TOLERANCE_S < now_s - status.tried_at_s < pause_s
 
 
 def backup_schedule_problems(cluster: ClusterSpec) -> list[Problem]:

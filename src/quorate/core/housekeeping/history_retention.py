@@ -1,6 +1,6 @@
 """Choose the change-history records and expired tokens to delete, by age and by count (decision 0073).
 
-Records younger than `MIN_RETENTION_S` are always kept, so that a client that lost a response can check whether its
+Records younger than `MIN_HISTORY_RETENTION_S` are always kept, so that a client that lost a response can check whether its
 change was committed.
 """
 
@@ -13,7 +13,7 @@ from quorate.model.base import LocalValue
 from quorate.model.cluster.enrolment import TokenRecord
 from quorate.model.history.change_id import change_id_time_s
 
-MIN_RETENTION_S: Final = 600.0
+MIN_HISTORY_RETENTION_S: Final = 600.0
 SECONDS_PER_DAY: Final = 86_400.0
 
 
@@ -37,7 +37,9 @@ def records_to_delete(
     for rank, entry in enumerate(ordered):
         born = change_id_time_s(entry.id)
         age_s = now_s - born if born is not None else None
-        if age_s is not None and abs(age_s) < MIN_RETENTION_S:  # abs(): a far-future record must not block the rest
+        if (
+            age_s is not None and abs(age_s) < MIN_HISTORY_RETENTION_S
+        ):  # abs(): a far-future record must not block the rest
             break
         if rank >= surplus and (age_s is None or age_s < keep_days * SECONDS_PER_DAY):
             break
@@ -53,7 +55,8 @@ def tokens_to_delete(
     Even a used token is kept until it expires, because the machine that used it may retry its request.
     """
     expired = sorted(
-        ((record.expires_s, key) for key, record in tokens if record.expires_s < now_s - MIN_RETENTION_S), reverse=True
+        ((record.expires_s, key) for key, record in tokens if record.expires_s < now_s - MIN_HISTORY_RETENTION_S),
+        reverse=True,
     )
     return tuple(
         key

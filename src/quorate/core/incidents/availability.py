@@ -9,26 +9,26 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from quorate.core.incidents.interruptions import EndedInterruption, InterruptionRecorder, online_since_s
+from quorate.core.incidents.interruptions import EndedInterruption, InterruptionRecorder, last_state_change_s
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.monitoring.availability import (
     EXCLUDED_DOWNTIME_CAUSES,
-    CoordinatorActivity,
+    CoordinatorLastActive,
     DowntimeTotals,
     GroupAvailability,
     Interruption,
     InterruptionCause,
 )
 
-RECORD_INTERRUPTION_AFTER_S: Final = 60.0
-LIVENESS_RECORD_INTERVAL_S: Final = 60.0
+RECORD_ONGOING_OUTAGE_AFTER_S: Final = 60.0
+COORDINATOR_LIVENESS_PERIOD_S: Final = 60.0
 """How often the coordinator records that it is alive, in seconds."""
-END_TIME_TOLERANCE_S: Final = 0.5
+OUTAGE_END_TOLERANCE_S: Final = 0.5
 ASSUME_QUORUM_LOSS_AFTER_S: Final = 150.0
 """If no coordinator has recorded itself as alive for this many seconds, the cluster had lost quorum."""
-QUORUM_LOSS_BLAME_WINDOW_S: Final = 120.0
-RETENTION_MONTHS: Final = 13
+QUORUM_LOSS_BACKDATE_WINDOW_S: Final = 120.0
+AVAILABILITY_RETENTION_MONTHS: Final = 13
 
 MonthResolver = Callable[[float], tuple[str, float]]
 """Maps a wall-clock time to the name of its month, such as 2026-12, and the time at which that month ends."""
@@ -60,7 +60,7 @@ def with_interruption(
         )
         months[name] = totals
         since_s, number = since_s + part_s, 0
-    kept = sorted(months)[-RETENTION_MONTHS:]
+    kept = sorted(months)[-AVAILABILITY_RETENTION_MONTHS:]
     return GroupAvailability(
         first_s=record.first_s, until_s=max(until_s, record.until_s), months={name: months[name] for name in kept}
     )
@@ -90,9 +90,9 @@ def availability_updates(
     for group in view.stored_groups:
         record, now = current(group), recorder.open.get(group)
         if now is None and record.open is not None:  # it ended while no node was watching
-            until_s = online_since_s(view, group) or wall_s
+            until_s = last_state_change_s(view, group) or wall_s
             made[group] = with_interruption(record, record.open, until_s, month_of)
-        elif now is not None and record.open is None and wall_s - now.since_s >= RECORD_INTERRUPTION_AFTER_S:
+        elif now is not None and record.open is None and wall_s - now.since_s >= RECORD_ONGOING_OUTAGE_AFTER_S:
             since_s = max(now.since_s, record.until_s)
             made[group] = replace(record, open=Interruption(since_s=since_s, cause=now.cause))
     return made
@@ -101,7 +101,7 @@ def availability_updates(
 def _is_new(one: EndedInterruption, record: GroupAvailability) -> bool:
     """Return True if `record` does not include the interruption yet, allowing for slightly different end times."""
     return one.until_s > record.until_s + (
-        END_TIME_TOLERANCE_S if one.interruption.since_s < record.until_s - END_TIME_TOLERANCE_S else 0.0
+        OUTAGE_END_TOLERANCE_S if one.interruption.since_s < record.until_s - OUTAGE_END_TOLERANCE_S else 0.0
     )
 
 
@@ -109,7 +109,7 @@ def record_quorum_loss(
     view: ClusterView,
     recorder: InterruptionRecorder,
     known: Mapping[str, GroupAvailability],
-    last: CoordinatorActivity | None,
+    last: CoordinatorLastActive | None,
     wall_s: float,
 ) -> None:
     """After a long loss of quorum, record that the groups' downtime began when quorum was lost.
@@ -119,7 +119,7 @@ def record_quorum_loss(
     if last is None or wall_s - last.at_s < ASSUME_QUORUM_LOSS_AFTER_S:
         return
     gap = Interruption(since_s=last.at_s, cause="on_request" if last.stopping else "no_majority")
-    recorder.gap, recorder.gap_counts_until_s = gap, wall_s + QUORUM_LOSS_BLAME_WINDOW_S
+    recorder.gap, recorder.gap_counts_until_s = gap, wall_s + QUORUM_LOSS_BACKDATE_WINDOW_S
     for group, record in known.items():
         was_counted = record.open is None or record.open.cause not in EXCLUDED_DOWNTIME_CAUSES
         if group in view.stored_groups and was_counted:

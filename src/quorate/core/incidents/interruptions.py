@@ -13,7 +13,7 @@ from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.incidents.lease_expiry import (
     RegainedLeaseTracker,
     restart_duration_s,
-    seconds_since_stop,
+    seconds_since_lease_loss,
     serving_time_after_loss_s,
     suspension_downtime_s,
 )
@@ -27,12 +27,12 @@ from quorate.model.resources.workload import (
     FAILED_STATES,
     GroupStatus,
     ResourceSpec,
-    is_desired_online,
     should_be_online,
+    should_group_be_online,
 )
 
 PLANNED_MOVE_CAUSES: Final = frozenset({"moved", "drained", "failback"})
-START_GRACE_PERIOD_S: Final = 60.0
+REQUESTED_START_GRACE_S: Final = 60.0
 INTERRUPTION_RETENTION_S: Final = 300.0
 
 
@@ -83,7 +83,7 @@ class InterruptionRecorder:
                 elif node not in self._stopped_s or self._stopped_s[node][0] != written_s:
                     self._stopped_s[node] = (
                         written_s,
-                        wall_s - seconds_since_stop(view, known.record, self._node, wall_s),
+                        wall_s - seconds_since_lease_loss(view, known.record, self._node, wall_s),
                     )
         for group in view.stored_groups.keys() | self.open.keys() if kept is None else _affected_groups(view, kept):
             self._update_group(view, group, wall_s)
@@ -112,7 +112,7 @@ class InterruptionRecorder:
         now = self.open.get(group)
         if now is not None and now.cause not in EXCLUDED_DOWNTIME_CAUSES:
             self.open[group] = earlier
-        elif now is None and (online_s := online_since_s(view, group)) > earlier.since_s:
+        elif now is None and (online_s := last_state_change_s(view, group)) > earlier.since_s:
             self.ended.insert(0, EndedInterruption(group, earlier, online_s))
 
     def _update_group(self, view: ClusterView, group: str, wall_s: float) -> None:
@@ -173,7 +173,7 @@ class InterruptionRecorder:
             return Interruption(since_s=known.since_s, cause=cause)
         return (
             Interruption(since_s=known.since_s, cause="on_request")
-            if wall_s - known.since_s < START_GRACE_PERIOD_S
+            if wall_s - known.since_s < REQUESTED_START_GRACE_S
             else known
         )
 
@@ -190,7 +190,7 @@ def interruption_cause(view: ClusterView, group: str, wall_s: float) -> Interrup
     """
     if instances := view.instances.get(group):
         causes = [interruption_cause(view, instance, wall_s) for instance in instances.values()]
-        is_wanted = is_desired_online(view.intent(group))
+        is_wanted = should_group_be_online(view.intent(group))
         return None if None in causes else "other" if is_wanted and causes[0] == "on_request" else causes[0]
     intent, known = view.intent(group), view.assignments.get(group)
     wanted = [spec for spec in view.resources_of.get(group, {}).values() if should_be_online(spec, intent)]
@@ -221,7 +221,7 @@ def is_out_of_service(view: ClusterView, group: str) -> bool:
     return interruption_cause(view, group, 0.0) not in {None, "on_request"}
 
 
-def online_since_s(view: ClusterView, group: str) -> float:
+def last_state_change_s(view: ClusterView, group: str) -> float:
     """Return the wall-clock time of the latest state change among a group's resources; 0.0 if unknown."""
     known = view.assignments.get(group)
     report = view.facts.get((known.record.owner, group)) if known is not None else None

@@ -14,14 +14,14 @@ from quorate.core.timings.suspend_limits import suspend_obstacle
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import MutableState, replace
 from quorate.model.cluster.lease_expiry import (
-    MAX_RECORDED_PAUSES,
-    PAUSE_RETENTION_S,
+    MAX_RECORDED_NODE_PAUSES,
+    NODE_PAUSE_RETENTION_S,
     LeaseExpiryStatus,
     LeaseGapReport,
     NodePause,
 )
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.resources.workload import is_desired_online
+from quorate.model.resources.workload import should_group_be_online
 
 LEASE_REGAIN_REPORT_DELAY_S: Final = 0.5
 """Seconds between regaining the lease and reporting that. By then, the node has reported the groups to restart."""
@@ -113,8 +113,8 @@ class LeaseExpiryTracker:
         self._pauses = [one for one in self._pauses if one not in written.pauses]
         if not self._pauses and resumption == written.resumption:
             return None
-        recent = (one for one in (*written.pauses, *self._pauses) if one.at_s > wall_s - PAUSE_RETENTION_S)
-        pauses = tuple(sorted(recent, key=lambda one: (-one.length_ms, one.at_s))[:MAX_RECORDED_PAUSES])
+        recent = (one for one in (*written.pauses, *self._pauses) if one.at_s > wall_s - NODE_PAUSE_RETENTION_S)
+        pauses = tuple(sorted(recent, key=lambda one: (-one.length_ms, one.at_s))[:MAX_RECORDED_NODE_PAUSES])
         self._pauses = [one for one in self._pauses if one in pauses]
         return LeaseExpiryStatus(resumption=resumption, pauses=pauses)
 
@@ -144,7 +144,7 @@ class LeaseExpiryTracker:
             if (known.record.owner, known.record.incarnation) == (self._node, incarnation)
             and known.record.phase in {"run", "stop"}
             and view.resources_of.get(group)
-            and is_desired_online(view.intent(group))
+            and should_group_be_online(view.intent(group))
         )
 
 
@@ -200,7 +200,7 @@ def serving_time_after_loss_s(view: ClusterView, node: int) -> float:
     return timings_of(view.cluster_spec).lease_s if is_isolated else 0.0
 
 
-def seconds_since_stop(view: ClusterView, record: MemberRecord, observer: int, wall_s: float) -> float:
+def seconds_since_lease_loss(view: ClusterView, record: MemberRecord, observer: int, wall_s: float) -> float:
     """Return the seconds since the node in `record` lost its right to run resources; 0.0 if unknown.
 
     `observer` is the calling node. The times in `record` are from the coordinator's clock, so only the coordinator

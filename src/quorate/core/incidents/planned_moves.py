@@ -19,7 +19,7 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import MutableState
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
-from quorate.model.resources.workload import Assignment, is_desired_online
+from quorate.model.resources.workload import Assignment, should_group_be_online
 from quorate.model.text.formatting import format_duration_ms, humanize_identifier
 
 MOVE_QUIET_PERIOD_S: Final = 2.0
@@ -137,7 +137,7 @@ class MoveRecorder:
             return
         self._leaving[group] = now.number
         request = self._requests.get(_move_request_key(now))
-        if request is None or not is_new or group not in view.groups or not is_desired_online(view.intent(group)):
+        if request is None or not is_new or group not in view.groups or not should_group_be_online(view.intent(group)):
             return
         moves = self._open.setdefault(request.revision, _OpenMoves(now_s, now_s))
         name = view.groups[group].record.name

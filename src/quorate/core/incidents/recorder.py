@@ -20,7 +20,7 @@ from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.incidents.lease_expiry import (
     RegainedLeaseTracker,
     restart_duration_s,
-    seconds_since_stop,
+    seconds_since_lease_loss,
     serving_time_after_loss_s,
     suspension_downtime_s,
 )
@@ -36,7 +36,13 @@ from quorate.model.cluster.lease_expiry import LeaseGapReport
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.monitoring.incident import Incident
 from quorate.model.resources.clones import INSTANCE_SEPARATOR
-from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupStatus, ResourceStatus, is_desired_online
+from quorate.model.resources.workload import (
+    FAILED_STATES,
+    Assignment,
+    GroupStatus,
+    ResourceStatus,
+    should_group_be_online,
+)
 from quorate.model.text.formatting import pluralize
 
 MAX_INCIDENT_DURATION_S = 1800.0
@@ -167,7 +173,7 @@ class IncidentRecorder:
             return
         proof = record.proof if record.state == "down" else "replaced"
         if proof != "released" and not view.node_intent(node).stopping:
-            stopped_s = now_s - seconds_since_stop(view, record, self._node, wall_s)
+            stopped_s = now_s - seconds_since_lease_loss(view, record, self._node, wall_s)
             self._open_for_lost_node(view, before, proof, self._unused_id(known.revision), now_s, stopped_s)
 
     def _open_for_lost_node(
@@ -209,7 +215,7 @@ class IncidentRecorder:
         for group, now in self._owned.items():
             if now.owner != member.node or now.incarnation != member.incarnation or group not in view.groups:
                 continue
-            if not is_desired_online(view.intent(group)) or now.phase == "hold" or is_clone_instance(group):
+            if not should_group_be_online(view.intent(group)) or now.phase == "hold" or is_clone_instance(group):
                 continue
             for other in self._open.values():
                 other.hand_over_group(group, now_s, f"the new owner failed, too (incident {made.id})")
@@ -301,7 +307,7 @@ class IncidentRecorder:
             self._failing.pop(group, None)
             return
         began_s, _, _ = self._failing.setdefault(group, (now_s, *failing))
-        if status.gives_up is None or not is_desired_online(view.intent(group)):
+        if status.gives_up is None or not should_group_be_online(view.intent(group)):
             return
         if _is_late_retry(view, assigned.record, status):
             del self._failing[group]

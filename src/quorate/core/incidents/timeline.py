@@ -7,7 +7,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_past_reason, format_reason
 from quorate.model.base import MutableState
 from quorate.model.monitoring.incident import IncidentGroup, IncidentOutcome, PhaseDurations
-from quorate.model.resources.workload import is_desired_online, is_in_desired_state
+from quorate.model.resources.workload import is_in_desired_state, should_group_be_online
 
 FINAL_OUTCOME_DELAY_S = 5.0
 """Seconds without a new placement decision after which a failed or on-hold group's outcome is considered final."""
@@ -74,7 +74,7 @@ class AffectedGroup(MutableState):
         if status is not None and status.stopped and self.stop_ordered_s is not None and self.stopped_s is None:
             self.stopped_s = now_s
             event_codes.append("stopped")
-        if not is_desired_online(view.intent(self.group)):
+        if not should_group_be_online(view.intent(self.group)):
             self.finish("offline", now_s, "the group should not be online any more")
         elif now.phase == "hold":
             self.on_hold_since_s = now_s if self.on_hold_since_s is None else self.on_hold_since_s

@@ -14,10 +14,10 @@ from quorate.core.membership.quarantine import has_uncounted_failure, quarantine
 from quorate.core.membership.versions import incompatibility_reason
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.quorum_health import quorum_summary
-from quorate.core.quorum.votes import LIGHT_WITNESS_VOTERS, has_majority
+from quorate.core.quorum.votes import LIGHT_WITNESS_VOTER_COUNT, has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
-from quorate.model.resources.workload import GroupSpec, Reason, is_desired_online
+from quorate.model.resources.workload import GroupSpec, Reason, should_group_be_online
 
 
 def admission_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | None:
@@ -38,7 +38,7 @@ def admission_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | 
     return None
 
 
-def barred_nodes(view: ClusterView, wall_s: float) -> frozenset[int]:
+def nodes_barred_from_joining(view: ClusterView, wall_s: float) -> frozenset[int]:
     """Return the nodes that have requested to join the cluster, but may not join now."""
     return frozenset(node for node in view.authority.joins if admission_obstacle(view, node, wall_s) is not None)
 
@@ -50,7 +50,7 @@ def is_quarantine_overridden(view: ClusterView, node: int, wall_s: float) -> boo
         return True
     if node not in voters and _lacks_vote_of(view, node):
         return True
-    wanted = (known.record for group, known in view.stored_groups.items() if is_desired_online(view.intent(group)))
+    wanted = (known.record for group, known in view.stored_groups.items() if should_group_be_online(view.intent(group)))
     return any(_is_down_without(view, group, node, wall_s) for group in wanted)
 
 
@@ -60,7 +60,7 @@ def _lacks_vote_of(view: ClusterView, node: int) -> bool:
     Such a node must join despite its quarantine, because no node can join once quorum is lost.
     """
     voters, model, known = view.authority.voters, view.quorum_spec.model, view.nodes.get(node)
-    has_room = model != "disk_only" and (model != "light_witness" or len(voters) < LIGHT_WITNESS_VOTERS)
+    has_room = model != "disk_only" and (model != "light_witness" or len(voters) < LIGHT_WITNESS_VOTER_COUNT)
     return bool(has_room and known and known.record.weight) and len(view.voters_up()) <= quorum_summary(view).needed
 
 

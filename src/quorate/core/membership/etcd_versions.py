@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.membership.versions import software_of
+from quorate.core.membership.versions import reported_software
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.etcd_versions import EtcdVersions, check_etcd_upgrade, parse_etcd_version
@@ -10,7 +10,7 @@ from quorate.model.quorum.etcd_versions import EtcdVersions, check_etcd_upgrade,
 
 def etcd_versions(view: ClusterView) -> EtcdVersions:
     """Return the etcd versions of all members, including those on nodes that are temporarily down."""
-    reports = {node: software_of(view, node).etcd for node in sorted(view.nodes)}
+    reports = {node: reported_software(view, node).etcd for node in sorted(view.nodes)}
     members = {
         view.nodes[node].record.name: report.running
         for node, report in reports.items()
@@ -41,5 +41,5 @@ def etcd_upgrade_problems(known: EtcdVersions, machine: str, offered: str) -> li
 def installed_etcd_problems(view: ClusterView, node: int) -> list[Problem]:
     """Return a list with one problem if the etcd version installed on `node` is unsafe to start; else empty."""
     known = view.nodes.get(node)
-    installed = software_of(view, node).etcd.installed
+    installed = reported_software(view, node).etcd.installed
     return etcd_upgrade_problems(etcd_versions(view), known.record.name, installed) if known is not None else []

@@ -14,7 +14,7 @@ from quorate.core.fencing.required_proof import groups_needing_fencing
 from quorate.core.membership.node_deletion import eviction_tombstone, node_cleanup_writes, node_deletion_writes
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.quorum.light_witness_view import light_witness_problem, may_continue_alone
-from quorate.core.quorum.votes import has_majority, majority_of
+from quorate.core.quorum.votes import has_majority, majority_size
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label
@@ -55,7 +55,9 @@ def vote_removal_obstacle(view: ClusterView, node: int) -> str:
         left = voters - {node}
         if node in voters and not has_majority(left, up):
             here = len(left & up)
-            return f"without it only {here} of {len(left)} voters would be up, but {majority_of(len(left))} are needed"
+            return (
+                f"without it only {here} of {len(left)} voters would be up, but {majority_size(len(left))} are needed"
+            )
     others = (settled | pending) - {node}
     # With a light witness, the other node can remove this vote only if the record allows it to continue alone.
     needs_record = view.quorum_spec.model == "light_witness" and node in settled and len(others) == 1

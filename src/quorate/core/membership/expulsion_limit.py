@@ -9,7 +9,12 @@ run resources.
 
 from __future__ import annotations
 
-from quorate.core.membership.quarantine import CLOCK_SKEW_TOLERANCE_S, failures_of, has_uncounted_failure, is_rejoining
+from quorate.core.membership.quarantine import (
+    CLOCK_SKEW_TOLERANCE_S,
+    has_uncounted_failure,
+    is_rejoining,
+    node_failure_history,
+)
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 
@@ -29,7 +34,7 @@ class NodeDownRateLimit(LocalValue):
         return max(self.limit - self.used, 0)
 
 
-def expulsion_budget(view: ClusterView, wall_s: float) -> NodeDownRateLimit | None:
+def node_down_rate_limit(view: ClusterView, wall_s: float) -> NodeDownRateLimit | None:
     """Return the state of the rate limit on declaring nodes down; None if the cluster has no such limit."""
     if view.cluster is None or view.cluster.record.expulsion_limit == 0:
         return None
@@ -38,7 +43,7 @@ def expulsion_budget(view: ClusterView, wall_s: float) -> NodeDownRateLimit | No
     counted = [
         at
         for node in view.node_failures
-        for at in failures_of(view, node).expulsions
+        for at in node_failure_history(view, node).expulsions
         if -CLOCK_SKEW_TOLERANCE_S <= wall_s - at < period_s and at > cluster.failover_resumed_at_s
     ]
     fresh = sum(1 for node in view.nodes if not is_rejoining(view, node) and has_uncounted_failure(view, node))
@@ -48,5 +53,5 @@ def expulsion_budget(view: ClusterView, wall_s: float) -> NodeDownRateLimit | No
 
 def remaining_expulsions(view: ClusterView, wall_s: float) -> int | None:
     """Return how many more nodes may be declared down now; None if there is no limit."""
-    found = expulsion_budget(view, wall_s)
+    found = node_down_rate_limit(view, wall_s)
     return found.remaining_expulsions if found is not None else None

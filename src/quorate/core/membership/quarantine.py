@@ -19,7 +19,7 @@ from quorate.model.base import LocalValue, encode
 from quorate.model.cluster.membership import NodeFailureHistory
 from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 
-FAILURE_WINDOW_S: Final = 3600.0
+QUARANTINE_FAILURE_WINDOW_S: Final = 3600.0
 
 MAX_RECORDED_FAILURES: Final = 64
 
@@ -74,14 +74,18 @@ def _counts_node_failures(view: ClusterView) -> bool:
     return quarantine_threshold(view) > 0 or (view.cluster is not None and view.cluster.record.expulsion_limit > 0)
 
 
-def failures_of(view: ClusterView, node: int) -> NodeFailureHistory:
+def node_failure_history(view: ClusterView, node: int) -> NodeFailureHistory:
     """Return the recorded failure history of a node; an empty one if it has none."""
     known = view.node_failures.get(node)
     return known.record if known is not None else NodeFailureHistory()
 
 
 def _recent_failures(view: ClusterView, node: int, wall_s: float) -> list[float]:
-    return [at for at in failures_of(view, node).failures if -CLOCK_SKEW_TOLERANCE_S <= wall_s - at < FAILURE_WINDOW_S]
+    return [
+        at
+        for at in node_failure_history(view, node).failures
+        if -CLOCK_SKEW_TOLERANCE_S <= wall_s - at < QUARANTINE_FAILURE_WINDOW_S
+    ]
 
 
 def is_near_quarantine(view: ClusterView, node: int, wall_s: float) -> bool:
@@ -94,7 +98,7 @@ def has_uncounted_failure(view: ClusterView, node: int) -> bool:
     member = view.authority.members.get(node)
     if member is None or member.record.state != "down" or member.record.proof not in UNCLEAN_STOP_REASONS:
         return False
-    return _counts_node_failures(view) and member.record.incarnation != failures_of(view, node).last_counted
+    return _counts_node_failures(view) and member.record.incarnation != node_failure_history(view, node).last_counted
 
 
 def is_rejoining(view: ClusterView, node: int) -> bool:
@@ -119,7 +123,7 @@ def failure_count_transaction(
         member, known = view.authority.members[node], view.node_failures.get(node)
         key = f"{keys.NODE_FAILURES}{node}"
         recent = _recent_failures(view, node, wall_s)
-        expulsions = failures_of(view, node).expulsions
+        expulsions = node_failure_history(view, node).expulsions
         is_victim = peer_of(member.record) in outage.victims
         # The heartbeat about the end of a clean stop can arrive before the record of its beginning.
         has_stopped = member.record.proof == "ended" and view.node_intent(node).stopping
@@ -127,7 +131,9 @@ def failure_count_transaction(
         if not (has_stopped or is_rejoining(view, node) or (is_victim and node in outage.heard)):
             expulsions = (*expulsions, wall_s)[-MAX_RECORDED_FAILURES:]
         failures = (
-            failures_of(view, node).failures if is_victim or has_stopped else (*recent, wall_s)[-MAX_RECORDED_FAILURES:]
+            node_failure_history(view, node).failures
+            if is_victim or has_stopped
+            else (*recent, wall_s)[-MAX_RECORDED_FAILURES:]
         )
         made = NodeFailureHistory(last_counted=member.record.incarnation, failures=failures, expulsions=expulsions)
         guards.append(unchanged_guard(key, known))
@@ -140,13 +146,13 @@ def failure_count_transaction(
 
 def quarantine_of(view: ClusterView, node: int, wall_s: float) -> Quarantine | None:
     """Return the quarantine of the node at `wall_s`; None if the node is not in quarantine."""
-    limit, failures = quarantine_threshold(view), failures_of(view, node).failures
+    limit, failures = quarantine_threshold(view), node_failure_history(view, node).failures
     if not limit or not failures or view.cluster is None:
         return None
     if (member := view.authority.members.get(node)) is not None and member.record.proof == "released":
         return None  # it was admitted after these failures, and has worked until its clean stop
     newest = max(failures)
-    count = sum(1 for at in failures if newest - at < FAILURE_WINDOW_S)
+    count = sum(1 for at in failures if newest - at < QUARANTINE_FAILURE_WINDOW_S)
     duration_s = view.cluster.record.quarantine_duration_s
     # If a clock was set back, the quarantine lasts only a little longer than its duration.
     lasts = -CLOCK_SKEW_TOLERANCE_S <= wall_s - newest < duration_s

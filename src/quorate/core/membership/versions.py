@@ -25,7 +25,7 @@ class ReleaseRange(LocalValue):
     lowest: int
 
 
-def release_range(active: Iterable[SoftwareInfo]) -> ReleaseRange | None:
+def compatible_release_range(active: Iterable[SoftwareInfo]) -> ReleaseRange | None:
     """Return the range of releases that are compatible with all nodes in `active`; None if it is empty.
 
     The range begins at the oldest release that every node supports, and ends at the oldest release that any node runs.
@@ -36,7 +36,7 @@ def release_range(active: Iterable[SoftwareInfo]) -> ReleaseRange | None:
     return ReleaseRange(min(one.release for one in found), max(one.lowest_release for one in found))
 
 
-def software_of(view: ClusterView, node: int) -> SoftwareInfo:
+def reported_software(view: ClusterView, node: int) -> SoftwareInfo:
     """Return the software information that the node last reported; version 1.0.0 if it has reported none."""
     known = view.software.get(node)
     return known.record if known is not None else SoftwareInfo()
@@ -44,7 +44,7 @@ def software_of(view: ClusterView, node: int) -> SoftwareInfo:
 
 def active_software(view: ClusterView, without: int = 0) -> tuple[SoftwareInfo, ...]:
     """Return the software of all nodes that are up, except the node `without`."""
-    return tuple(software_of(view, node) for node in sorted(view.authority.up()) if node != without)
+    return tuple(reported_software(view, node) for node in sorted(view.authority.up()) if node != without)
 
 
 def functional_level(view: ClusterView) -> int:
@@ -76,7 +76,7 @@ def incompatibility_reason(view: ClusterView, node: int, offered: SoftwareInfo) 
     if offered.release < level:
         return f"release {offered.release} does not support the functional level {level} of the cluster"
     active = active_software(view, without=node)
-    span = release_range(active)
+    span = compatible_release_range(active)
     if span is None:
         return ""
     if span.highest not in (offered.release, offered.lowest_release) and offered.release != span.lowest:

@@ -15,7 +15,7 @@ from typing import Final
 MIN_ANNOUNCE_INTERVAL_S: Final = 0.5
 """Minimum interval between address announcements on one network. It doubles while no heartbeats arrive."""
 MAX_ANNOUNCE_INTERVAL_S: Final = 10.0
-CLONE_ANNOUNCE_DELAY_S: Final = 30.0
+DUPLICATE_NODE_ARP_DELAY_S: Final = 30.0
 
 
 @dataclass(slots=True)
@@ -39,7 +39,7 @@ class AnnouncementSchedule:
         self._silences = {network: self._silences.get(network) or _Silence(now) for network in sorted(silent)}
         found = []
         for network, silence in self._silences.items():
-            waits = refused and now < silence.since + CLONE_ANNOUNCE_DELAY_S
+            waits = refused and now < silence.since + DUPLICATE_NODE_ARP_DELAY_S
             last = self._announced_at.get(network)
             if not waits and (last is None or now >= last + silence.gap_s):
                 again = last is not None and last >= silence.since

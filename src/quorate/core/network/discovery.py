@@ -127,7 +127,7 @@ def heartbeat_settings_of(cluster: ClusterSpec) -> HeartbeatSettings:
     )
 
 
-def locations_of(nodes: Iterable[NodeSpec], quiet: Iterable[str]) -> dict[int, NodeLocation]:
+def node_locations(nodes: Iterable[NodeSpec], quiet: Iterable[str]) -> dict[int, NodeLocation]:
     """Return each node's site and networks, omitting the networks named in `quiet`."""
     silent = frozenset(quiet)
     return {spec.node: NodeLocation(spec.site, spec.addresses.keys() - silent) for spec in nodes}
@@ -137,7 +137,7 @@ def heartbeat_intervals_of(
     cluster: ClusterSpec, node: int, nodes: Iterable[NodeSpec], quiet: Iterable[str]
 ) -> PeerTimings:
     """Return the heartbeat intervals and failure detection timeouts between `node` and each other node."""
-    return peer_timings_of(heartbeat_settings_of(cluster), node, locations_of(nodes, quiet))
+    return peer_timings_of(heartbeat_settings_of(cluster), node, node_locations(nodes, quiet))
 
 
 def discover_networks(view: ClusterView) -> DiscoveryResult:

@@ -68,7 +68,7 @@ def network_statuses(view: ClusterView) -> tuple[NetworkStatus, ...]:
     return tuple(network_status(view, spec) for spec in specs)
 
 
-def adapter_of(view: ClusterView, node: int, network: NetworkSpec, address: str) -> AdapterStatus | None:
+def find_network_adapter(view: ClusterView, node: int, network: NetworkSpec, address: str) -> AdapterStatus | None:
     """Return the node's adapter with `address`, or else any adapter with an address in the network."""
     known = view.adapters.get(node)
     adapters = known.record.adapters if known else ()
@@ -81,7 +81,7 @@ def adapter_of(view: ClusterView, node: int, network: NetworkSpec, address: str)
 
 def _interface(view: ClusterView, node: NodeSpec, network: NetworkSpec) -> NetworkInterface | None:
     address = node.addresses.get(network.name, "")
-    adapter = adapter_of(view, node.node, network, address)
+    adapter = find_network_adapter(view, node.node, network, address)
     if not address and adapter is None:
         return None
     return NetworkInterface(node.node, address, adapter)

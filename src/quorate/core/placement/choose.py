@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from quorate.core.placement.filters import eligible_nodes, requirements_of, violated_constraint
+from quorate.core.placement.filters import eligible_nodes, placement_requirements, violated_constraint
 from quorate.core.placement.ranking import PlacementMode, RankingRule, ranking_rules
 from quorate.core.placement.state import PlacementState, node_obstacle
 from quorate.core.view.cluster_view import ClusterView
@@ -81,7 +81,7 @@ def _ordered(
     """Return (eligible nodes, exclusion reasons, ranking rules, indexes of the eligible nodes, best first)."""
     placement_state = state if isinstance(state, PlacementState) else PlacementState(state)
     able, against = eligible_nodes(
-        placement_state, group, requirements_of(placement_state, group, runs=runs, room=room), without
+        placement_state, group, placement_requirements(placement_state, group, runs=runs, room=room), without
     )
     applied = ranking_rules(placement_state, group, able, mode, owner)
     columns = [rule.numbers for rule in applied]
@@ -114,5 +114,5 @@ def placement_violation(
         return found
     placement_state = state if isinstance(state, PlacementState) else PlacementState(view)
     return violated_constraint(
-        placement_state, group, node, requirements_of(placement_state, group, runs=runs, room=True)
+        placement_state, group, node, placement_requirements(placement_state, group, runs=runs, room=True)
     )

@@ -18,16 +18,16 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.eligibility.checks import missing_label_reason
-from quorate.core.eligibility.missing_types import missing_type_reason, types_to_check, unreported_type_reason
-from quorate.core.eligibility.unit_control import missing_unit_reason, units_of
+from quorate.core.eligibility.missing_types import missing_type_reason, possibly_missing_types, unreported_type_reason
+from quorate.core.eligibility.unit_control import missing_unit_reason, systemd_units_of
 from quorate.core.placement.readers import needs_local_read_replica, read_replica_obstacle
 from quorate.core.placement.replicas import replica_obstacle
 from quorate.core.placement.state import EVACUATION_REASON_CODES, PlacementState
 from quorate.core.view.clones import clone_dependency_obstacle, nodes_with_required_instances
-from quorate.core.view.occupancy import AFFINITY, ANTI_AFFINITY, ENFORCED_ANTI_AFFINITY
+from quorate.core.view.occupancy import AFFINITY, ANTI_AFFINITY, ENFORCED_ANTI_AFFINITY_KINDS
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import instance_node
-from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, is_desired_online
+from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, should_group_be_online
 
 CLONE_INSTANCE_REASON_CODES: Final = frozenset({"copy_absent", "copy_failed", "copy_starts", "copy_stopped"})
 """Reason codes that exclude a node because a clone instance that the group needs is not healthy there."""
@@ -88,7 +88,7 @@ def anti_affinity_conflict(placement_state: PlacementState, group: GroupSpec, no
 def enforced_anti_affinity_conflict(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason if another group's enforced anti-affinity keeps `group` off `node`; else None."""
     names = group.anti_affinity_class_names
-    for level, kind in ENFORCED_ANTI_AFFINITY.items():
+    for level, kind in ENFORCED_ANTI_AFFINITY_KINDS.items():
         if placement_state.count_at_location(group, node, level, kind, names):
             shared = next(
                 name for name in names if placement_state.count_at_location(group, node, level, kind, (name,))
@@ -133,7 +133,7 @@ def _is_evacuating(placement_state: PlacementState, node: int) -> bool:
 
 def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason that names a kind of capacity that the node lacks for the group; None if it has enough."""
-    for name, left in missing_capacity(placement_state, group, node).items():
+    for name, left in insufficient_capacities(placement_state, group, node).items():
         detail = (
             f"{group.demand[name]} needed, {max(left, 0)} of {placement_state.spec(node).capacity.get(name, 0)} free"
         )
@@ -141,7 +141,7 @@ def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: 
     return None
 
 
-def missing_capacity(placement_state: PlacementState, group: GroupSpec, node: int) -> dict[str, int]:
+def insufficient_capacities(placement_state: PlacementState, group: GroupSpec, node: int) -> dict[str, int]:
     """Return, for each kind of capacity that `node` lacks for the group, the amount that is still free."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
     own = placement_state.occupancy.allocation(group.id)
@@ -195,7 +195,7 @@ class Requirements(LocalValue):
         return self.allowed is None and self.serving is None and not any(requirements)
 
 
-def requirements_of(
+def placement_requirements(
     placement_state: PlacementState, group: GroupSpec, *, runs: bool | None, room: bool
 ) -> Requirements:
     """Return the group's hard placement constraints.
@@ -203,14 +203,14 @@ def requirements_of(
     `runs` is True if the group will be online; if None, its desired state is used. Capacity and affinity rules do not
     apply to an offline group. If `room` is False, capacity limits are ignored.
     """
-    runs = is_desired_online(placement_state.view.intent(group.id)) if runs is None else runs
+    runs = should_group_be_online(placement_state.view.intent(group.id)) if runs is None else runs
     members = placement_state.view.resources_of.get(group.id, {})
     own = instance_node(group.id)
     return Requirements(
         frozenset({own}) & (allowed_nodes(members) or {own}) if own else allowed_nodes(members),
         group.needs_labels,
-        units_of(members.values()),
-        types_to_check(placement_state.view, members.values()),
+        systemd_units_of(members.values()),
+        possibly_missing_types(placement_state.view, members.values()),
         runs and enforces_anti_affinity(placement_state, group),
         runs and bool(group.anti_affinity_class_names),
         any(spec.is_replicated for spec in members.values()),

@@ -92,7 +92,7 @@ def ranking_rules(
         )
     found += _fault_domain_rules(placement_state, group, nodes)
     if group.demand:
-        found.append(RankingRule([utilization_after(placement_state, group, node) for node in nodes], _share))
+        found.append(RankingRule([projected_utilization(placement_state, group, node) for node in nodes], _share))
     found.append(RankingRule(other_group_counts(placement_state, group, nodes), _count))
     if owner == 0:
         known = placement_state.view.assignments.get(group.id)
@@ -117,7 +117,7 @@ def preferred_site(placement_state: PlacementState, group: GroupSpec, owner: int
     return named.casefold() if named else placement_state.sites.get(owner)
 
 
-def utilization_after(placement_state: PlacementState, group: GroupSpec, node: int) -> int:
+def projected_utilization(placement_state: PlacementState, group: GroupSpec, node: int) -> int:
     """Return the utilization of the scarcest capacity of `node`, in per mille, if the group ran there."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
     own = placement_state.occupancy.allocation(group.id)

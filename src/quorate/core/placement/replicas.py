@@ -65,7 +65,7 @@ def primary_status(view: ClusterView, spec: ResourceSpec) -> ReplicaStatus | Non
     return status.record if status is not None else None
 
 
-def lag_of(view: ClusterView, spec: ResourceSpec, node: int) -> Lag | None:
+def replication_lag(view: ClusterView, spec: ResourceSpec, node: int) -> Lag | None:
     """Return the replication lag of a node's replica, as the primary last reported it; None if unknown."""
     primary = primary_status(view, spec)
     return primary.details.lags.get(view.nodes[node].record.name) if primary and node in view.nodes else None
@@ -73,7 +73,7 @@ def lag_of(view: ClusterView, spec: ResourceSpec, node: int) -> Lag | None:
 
 def is_far_behind(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     """Return True if the node's replica is stalled or has a large replication lag."""
-    status, lag = view.replicas.get(spec.id, {}).get(node), lag_of(view, spec, node)
+    status, lag = view.replicas.get(spec.id, {}).get(node), replication_lag(view, spec, node)
     return (status is not None and bool(status.record.details.stall)) or (lag is not None and lag.is_large)
 
 

@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.occupancy import NodeLoad, NodeLoadTracker, allocation_of, allocation_on
+from quorate.core.view.occupancy import NodeLoad, NodeLoadTracker, build_allocation, current_allocation
 from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS, FaultDomainKind
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, SeparationLevel
@@ -149,7 +149,7 @@ class PlacementState:
             self.owned[made.owner] += 1
             if previous is not None:
                 self.owned[previous.record.owner] -= 1
-        self.occupancy.put(made.group, allocation_of(group, view.intent(group.id), made, None))
+        self.occupancy.put(made.group, current_allocation(group, view.intent(group.id), made, None))
         if made.is_moving:
             self._leaving_counts[made.owner] += 1
             if made.cause == "failback":
@@ -157,7 +157,7 @@ class PlacementState:
 
     def reserve_capacity(self, group: GroupSpec, node: int) -> None:
         """Reserve capacity for the group on `node`, where other groups are preempted for it."""
-        self.occupancy.put(group.id, allocation_on(group, node))
+        self.occupancy.put(group.id, build_allocation(group, node))
 
 
 def node_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | None:

@@ -90,7 +90,7 @@ class ArbitrationDelays(LocalValue):
     """How much longer a node without groups waits than a node with groups."""
 
 
-def light_witness_step(
+def next_tie_break_step(
     inputs: TieBreakInputs, waiting_times: ArbitrationDelays, won: LightWitnessRecord | None
 ) -> LightWitnessStep | None:
     """Return this node's next action in the two-node tie-breaker protocol; None if there is nothing to do.

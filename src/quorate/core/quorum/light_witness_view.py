@@ -18,7 +18,7 @@ def should_give_up_vote(view: ClusterView, node: int) -> bool:
     return known is None or intent.stopping or must_remove_etcd_member(view, node) or known.record.weight == 0
 
 
-def desired_record_holder(view: ClusterView, node: int, other: int) -> int:
+def desired_witness_holder(view: ClusterView, node: int, other: int) -> int:
     """Return the node that the witness record should name. `other` is the second voter, or 0 without one."""
     if view.quorum_spec.model != "light_witness":
         return WITNESS_ALLOWS_NO_NODE

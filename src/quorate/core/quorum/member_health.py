@@ -1,6 +1,6 @@
 """Detect that a node's etcd member is unresponsive, has a slow disk, or has corrupt data (decision 0077).
 
-A member is unresponsive after `UNRESPONSIVE_AFTER_S` without a response. A disk is slow if the mean fsync time reaches
+A member is unresponsive after `MEMBER_UNRESPONSIVE_AFTER_S` without a response. A disk is slow if the mean fsync time reaches
 `SLOW_FSYNC_MS` in two consecutive intervals. Corruption is found by comparing the members' data hashes at one revision.
 """
 
@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-UNRESPONSIVE_AFTER_S: Final = 8.0
+MEMBER_UNRESPONSIVE_AFTER_S: Final = 8.0
 SLOW_FSYNC_MS: Final = 100
 """Mean fsync time from which a disk is reported as slow, because etcd elections become likely."""
 FSYNC_ROUNDING_MS: Final = 50
@@ -57,8 +57,8 @@ class MemberHealth:
         self._served_at, self._writes, self._slow_windows, self.slow_ms = None, None, 0, 0
 
     def has_failed(self, now: float) -> bool:
-        """Return True if the member has not responded to any check for `UNRESPONSIVE_AFTER_S` seconds."""
-        return self._served_at is not None and now - self._served_at >= UNRESPONSIVE_AFTER_S
+        """Return True if the member has not responded to any check for `MEMBER_UNRESPONSIVE_AFTER_S` seconds."""
+        return self._served_at is not None and now - self._served_at >= MEMBER_UNRESPONSIVE_AFTER_S
 
     def record_fsyncs(self, total_s: float, writes: int) -> None:
         """Record the member's number of fsyncs since its start, and their total duration."""

@@ -15,7 +15,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import RaftLogPosition
 
-DUPLICATE_NODE_DETECTION_S: Final = 60.0
+DUPLICATE_NODE_REBUILD_DELAY_S: Final = 60.0
 
 
 def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: float) -> str:
@@ -32,7 +32,7 @@ def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: flo
         return "two machines use the identity of this node"
     if status is None or status.record.incarnation != incarnation:
         return "this node has not reported its network interfaces yet"
-    if 0.0 <= wall_s - status.record.other_machine_at_s < DUPLICATE_NODE_DETECTION_S:
+    if 0.0 <= wall_s - status.record.other_machine_at_s < DUPLICATE_NODE_REBUILD_DELAY_S:
         return "another machine used the identity of this node a minute ago"
     return ""
 

@@ -14,7 +14,7 @@ from quorate.core.authority.messages import Heard
 from quorate.model.base import LocalValue
 from quorate.model.quorum.member_log import RaftLogPosition
 
-RESPONSE_TIMEOUT_S: Final = 2.0
+ROLLBACK_QUERY_TIMEOUT_S: Final = 2.0
 """How long a node waits for responses from the other voters before its member starts, in seconds.
 
 A member that starts without responses does no harm, because it cannot win an election alone."""
@@ -96,7 +96,7 @@ def has_majority_without_member(heard: Iterable[Heard], voters: int) -> bool:
     return 2 * sum(one.log_led for one in heard if not one.silent) > voters
 
 
-def seems_quorate_while_stopped(heard: Iterable[Heard], voters: int) -> bool:
+def peers_seem_to_have_quorum(heard: Iterable[Heard], voters: int) -> bool:
     """Return True if a peer reports an etcd leader although this node's member is stopped.
 
     Such a report can be stale just after the member has exited. With only two voters, the result is always False.
@@ -131,9 +131,9 @@ def decide_member_start(
     if late:
         led = [one.peer.node for one in responses if one.log_led]
         needed = 2 * len(set(led) - set(late)) <= len(others) + 1
-        if set(late) & set(led) and needed and waited_s >= RESPONSE_TIMEOUT_S:
+        if set(late) & set(led) and needed and waited_s >= ROLLBACK_QUERY_TIMEOUT_S:
             return LogAheadOfCluster(tuple(late))
         return DelayMemberStart(tuple(late))  # heartbeats tell these voters that their disks are old
     if any(one.up for one in responses) or set(others) <= {one.peer.node for one in responses}:
         return "start"
-    return "start" if waited_s >= RESPONSE_TIMEOUT_S else DelayMemberStart()
+    return "start" if waited_s >= ROLLBACK_QUERY_TIMEOUT_S else DelayMemberStart()

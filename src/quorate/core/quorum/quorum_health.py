@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from quorate.core.quorum.light_witness_view import light_witness_problem, may_continue_alone
-from quorate.core.quorum.votes import failure_tolerance, has_majority, majority_of
+from quorate.core.quorum.votes import failure_tolerance, has_majority, majority_size
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
 from quorate.model.base import LocalValue
@@ -104,10 +104,10 @@ def quorum_summary(view: ClusterView) -> QuorumSummary:
     """Return the voters, the voters that are up, and how many more voters may be lost."""
     voters = view.authority.voters
     up = view.voters_up()
-    return QuorumSummary(voters, up, majority_of(len(voters)), failure_tolerance_after(view, frozenset()))
+    return QuorumSummary(voters, up, majority_size(len(voters)), failure_tolerance_without(view, frozenset()))
 
 
-def failure_tolerance_after(view: ClusterView, lost: frozenset[int]) -> int:
+def failure_tolerance_without(view: ClusterView, lost: frozenset[int]) -> int:
     """Return how many more voters may be lost after the loss of `lost`; negative if quorum would be lost.
 
     A file or object-store witness is no voter, but is taken into account: it lets one of two voters continue alone.

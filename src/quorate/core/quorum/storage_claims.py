@@ -24,7 +24,7 @@ ControlMode = Literal["hold", "stay", "release"]
 CLAIM_WITHOUT_LEASE_TIMEOUT_S: Final = 20.0
 """A node releases the quorum storage if it gets no lease within this time (QuorumArbitrationTimeMax)."""
 
-HEARTBEATS_PER_CLAIM_READ: Final = 5
+CLAIM_POLL_INTERVAL_HEARTBEATS: Final = 5
 
 MAX_MEMBER_START_FAILURES: Final = 5
 """After this many early exits of the storage's member, the node gives up control, so that another node can try."""
@@ -114,7 +114,9 @@ class QuorumStorageController:
         if claim_status is None or self._claim_status is None or claim_status.claim != self._claim_status.claim:
             self._unchanged_since = now
         self._claim_status, self._tried_since_read = claim_status, False
-        self._next_read_at = now + self.timings.heartbeat_s * (1 if self.mode == "hold" else HEARTBEATS_PER_CLAIM_READ)
+        self._next_read_at = now + self.timings.heartbeat_s * (
+            1 if self.mode == "hold" else CLAIM_POLL_INTERVAL_HEARTBEATS
+        )
 
     def on_claimed(self, sent_at: float, now: float) -> None:
         """Record that this node controls the quorum storage, by a claim that was sent at `sent_at`."""

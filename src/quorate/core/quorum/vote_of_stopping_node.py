@@ -11,12 +11,12 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 
 
-def is_giving_up_vote(view: ClusterView, node: int) -> bool:
+def should_drop_vote_on_stop(view: ClusterView, node: int) -> bool:
     """Return True if `node` is being stopped, and the other nodes would lose quorum if it kept its vote."""
-    return view.node_intent(node).stopping and must_give_up_vote(view, node)
+    return view.node_intent(node).stopping and stop_requires_vote_removal(view, node)
 
 
-def must_give_up_vote(view: ClusterView, node: int) -> bool:
+def stop_requires_vote_removal(view: ClusterView, node: int) -> bool:
     """Return True if the remaining nodes keep quorum only if `node` and other stopping nodes lose their votes.
 
     Return False if no node remains, as when the whole cluster stops. A witness or quorum storage must not be left with

@@ -22,11 +22,11 @@ MAX_VOTERS: Final = 7
 More voters would make every write slower, and the cluster would hardly survive more losses (design §3). Nodes beyond
 this number do everything except vote."""
 
-LIGHT_WITNESS_VOTERS: Final = 2
+LIGHT_WITNESS_VOTER_COUNT: Final = 2
 """The number of voters in a cluster with a light witness (decision 0035)."""
 
 
-def majority_of(voters: int) -> int:
+def majority_size(voters: int) -> int:
     """Return the number of votes that is a majority of `voters`."""
     return voters // 2 + 1
 
@@ -34,7 +34,7 @@ def majority_of(voters: int) -> int:
 def failure_tolerance(voters: Iterable[int], up: Iterable[int]) -> int:
     """Return how many of the voters that are up may be lost, whichever they are; negative if there is no majority."""
     all_voters = set(voters)
-    return len(all_voters & set(up)) - majority_of(len(all_voters)) if all_voters else 0
+    return len(all_voters & set(up)) - majority_size(len(all_voters)) if all_voters else 0
 
 
 def has_majority(voters: Iterable[int], up: Iterable[int]) -> bool:
@@ -182,7 +182,7 @@ VoteStep = (
 )
 
 
-def may_vote(node: int, vote_state: VoteState) -> bool:
+def is_configured_to_vote(node: int, vote_state: VoteState) -> bool:
     """Return True if `node` should have a vote according to the configuration."""
     vote = vote_state.nodes.get(node)
     if vote is None or vote.weight == 0:
@@ -208,7 +208,7 @@ def _light_witness_voters(vote_state: VoteState) -> list[int]:
         return not (vote.votes or vote.returns), not (vote.pending and vote.up), not vote.up, number
 
     return sorted((number for number, vote in votes.items() if vote.weight or vote.returns), key=rank)[
-        :LIGHT_WITNESS_VOTERS
+        :LIGHT_WITNESS_VOTER_COUNT
     ]
 
 
@@ -218,8 +218,8 @@ def may_become_voter(node: int, vote_state: VoteState) -> bool:
     The node must be up, or its vote would flap. A cluster with a file or object-store witness must never have three
     voters, because it could not remove any of them again.
     """
-    taken = len(_voters(vote_state) - {node}) >= LIGHT_WITNESS_VOTERS and vote_state.model == "light_witness"
-    return vote_state.nodes[node].up and may_vote(node, vote_state) and not taken
+    taken = len(_voters(vote_state) - {node}) >= LIGHT_WITNESS_VOTER_COUNT and vote_state.model == "light_witness"
+    return vote_state.nodes[node].up and is_configured_to_vote(node, vote_state) and not taken
 
 
 def _loses_vote_for_odd_count(node: int, vote_state: VoteState) -> bool:
@@ -323,7 +323,7 @@ def _node_step(vote_state: VoteState) -> VoteStep | None:
     by_voter = {member.voter: member for member in vote_state.members}
     for node, vote in sorted(vote_state.nodes.items()):
         member = by_voter.get(node)
-        joins_by_itself = vote.up and may_vote(node, vote_state)
+        joins_by_itself = vote.up and is_configured_to_vote(node, vote_state)
         if member is None and (vote.votes or (vote.pending and not joins_by_itself)):
             return RecordNodeVote(node, votes=False, pending=False)
     unwanted = _nodes_to_remove(vote_state)
@@ -352,7 +352,7 @@ def _nodes_to_remove(vote_state: VoteState) -> frozenset[int]:
     if vote_state.model == "disk_only" and not (vote_state.quorum_votes and vote_state.runs):
         return frozenset()  # the quorum resource must vote and run before the other votes are removed
     voters = _voters(vote_state)
-    unwanted = {node for node in vote_state.nodes if not may_vote(node, vote_state)}
+    unwanted = {node for node in vote_state.nodes if not is_configured_to_vote(node, vote_state)}
     if vote_state.dynamic and vote_state.model not in {"disk_only", "light_witness"}:
         dead = removable_voters(frozenset(voters), frozenset(_up(vote_state)))
         unwanted |= dead - {QUORUM_RESOURCE_VOTER_ID}

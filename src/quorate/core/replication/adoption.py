@@ -27,7 +27,7 @@ class MakeDataAuthoritative(LocalValue, kw_only=True):
     number: int
 
 
-def data_identity(data: str, adoption: int) -> str:
+def format_data_set_id(data: str, adoption: int) -> str:
     """Return the data set id `data#N`, where N is the number `adoption`; just `data` if N is 0."""
     return f"{data}#{adoption}" if adoption else data
 
@@ -46,9 +46,9 @@ def with_authoritative_data(
     The caller must ensure that no primary runs or can resume. Promotions are blocked until that node confirms.
     """
     number = 1 + max(map(authoritative_data_number, (record.data, *(status.data for status in statuses))))
-    previous = record.data.removesuffix(data_identity("", authoritative_data_number(record.data)))
+    previous = record.data.removesuffix(format_data_set_id("", authoritative_data_number(record.data)))
     return ReplicationRecord(
-        data=data_identity("", number),
+        data=format_data_set_id("", number),
         durability=(DurabilityRecord(primary=wanted.node),),
         generation=record.generation,
         incomplete=tuple(sorted({*nodes} - {wanted.node})),
@@ -57,7 +57,7 @@ def with_authoritative_data(
     )
 
 
-def authoritative_data_step(
+def next_authoritative_data_step(
     record: ReplicationRecord, number: int, status: ReplicaStatus, reported: ReplicaStatus | None, used_generation: int
 ) -> MakeDataAuthoritative | ReplicationRecord | None:
     """Return the next step in making this replica's data authoritative: an action, the final record, or None.

@@ -39,7 +39,7 @@ def reported_positions(
     }
 
 
-def missing_reports(
+def missing_position_reports(
     record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]
 ) -> tuple[MissingPositionReports, ...]:
     """Return which replicas must still report their positions before a primary can be chosen safely.
@@ -63,7 +63,7 @@ def without_discarded_replicas(
 ) -> dict[int, ReplicationPosition]:
     """Filter out the positions of replicas whose changes were discarded when data loss was accepted.
 
-    Such a replica can look more advanced than the current data. Call this only if `missing_reports` is empty, because
+    Such a replica can look more advanced than the current data. Call this only if `missing_position_reports` is empty, because
     only then do the reporting synchronous replicas have every acknowledged change.
     """
     highest = max((position[:1] for node, position in positions.items() if record.relies_on(node)), default=None)

@@ -15,7 +15,7 @@ from quorate.core.network.blocked_heartbeats import possibly_down_nodes
 from quorate.core.placement.replicas import has_replica
 from quorate.core.view.cluster_view import ClusterView
 
-STUCK_STOP_THRESHOLD_S: Final = 2.0
+SELF_FENCING_OVERDUE_AFTER_S: Final = 2.0
 
 
 def suspend_obstacle(view: ClusterView, group: str) -> str:
@@ -111,7 +111,7 @@ def _nodes_without_lease(view: ClusterView, node: int, report: Report) -> set[in
 
 
 def _stuck_stopping_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
-    found = {node} if report.is_ending and report.now - report.lease_until >= STUCK_STOP_THRESHOLD_S else set()
+    found = {node} if report.is_ending and report.now - report.lease_until >= SELF_FENCING_OVERDUE_AFTER_S else set()
     for one in report.heard:
         if one.up or one.silent or one.ended == one.peer.incarnation or one.peer.node in view.authority.joins:
             continue

@@ -8,12 +8,12 @@ from typing import Final
 
 from quorate.core.authority.heartbeat_intervals import LOCALITIES, Locality, locality_of
 from quorate.core.authority.timings import MAX_LEASE_S, PROFILES, Timings
-from quorate.core.network.discovery import heartbeat_settings_of, locations_of, networks_without_heartbeats
+from quorate.core.network.discovery import heartbeat_settings_of, networks_without_heartbeats, node_locations
 from quorate.core.quorum.votes import has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.cluster.lease_expiry import PAUSE_RETENTION_S
+from quorate.model.cluster.lease_expiry import NODE_PAUSE_RETENTION_S
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
@@ -29,7 +29,7 @@ DISK_TYPES: Final = frozenset({"file_system", "replicated_disk", "lvm_volume_gro
 
 def node_pairs_by_locality(view: ClusterView) -> dict[Locality, tuple[tuple[int, int], ...]]:
     """Return all pairs of nodes, grouped by locality: same subnet, different subnets, or different sites."""
-    locations = locations_of(
+    locations = node_locations(
         (known.record for _, known in sorted(view.nodes.items())), networks_without_heartbeats(view)
     )
     found: dict[Locality, list[tuple[int, int]]] = {distance: [] for distance in LOCALITIES}
@@ -50,7 +50,7 @@ def slowest_timings(view: ClusterView, cluster: ClusterSpec) -> Timings:
     )
 
 
-def takeover_bound_s(view: ClusterView, timings: Timings) -> float:
+def max_takeover_delay_s(view: ClusterView, timings: Timings) -> float:
     """Return the maximum time from the loss of any node until its groups may start elsewhere, in seconds.
 
     With two nodes, this includes the time to regain etcd quorum through the quorum storage or witness. It excludes any
@@ -77,7 +77,7 @@ def short_lease_warnings(view: ClusterView, timings: Timings, wall_s: float) -> 
         for pause in view.lapses[node].record.pauses:
             length_s = pause.length_ms / 1000
             needs_longer_lease = timings.lease_s - timings.heartbeat_s < length_s <= MAX_LEASE_S / LEASE_SAFETY_FACTOR
-            if needs_longer_lease and pause.at_s > wall_s - PAUSE_RETENTION_S:
+            if needs_longer_lease and pause.at_s > wall_s - NODE_PAUSE_RETENTION_S:
                 too_long.setdefault((node, pause.kind), []).append(length_s)
     lease_s = math.ceil(LEASE_SAFETY_FACTOR * max(map(max, too_long.values()), default=0.0))
     return [
@@ -105,7 +105,7 @@ def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
     cluster = replace(view.cluster.record, settled_profile="")
 
     def choice(lease_ms: int, effect: str) -> LeaseChoice:
-        bound_s = takeover_bound_s(view, slowest_timings(view, replace(cluster, lease_ms=lease_ms)))
+        bound_s = max_takeover_delay_s(view, slowest_timings(view, replace(cluster, lease_ms=lease_ms)))
         return LeaseChoice(lease_ms=lease_ms, words=f"lease_ms={lease_ms} ({effect}; takeover within {bound_s:.1f} s)")
 
     usual_s = PROFILES[cluster.profile].lease_s

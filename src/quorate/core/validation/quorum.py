@@ -52,7 +52,7 @@ def _sites(measured: Measurements) -> list[set[str]]:
     return sorted(sites, key=min)
 
 
-def check_configuration(measured: Measurements) -> ValidationCheck:
+def check_cluster_problems(measured: Measurements) -> ValidationCheck:
     """Return the validation result that lists a running cluster's current problems, as `quorate status` does."""
     if not measured.cluster:
         found = "the machines do not belong to a cluster yet"

@@ -9,7 +9,7 @@ from quorate.core.validation.clocks import check_clocks
 from quorate.core.validation.measurements import CheckFunction, Measurements, machine_location
 from quorate.core.validation.names import check_host_names
 from quorate.core.validation.networks import check_networks
-from quorate.core.validation.quorum import check_configuration, check_quorum
+from quorate.core.validation.quorum import check_cluster_problems, check_quorum
 from quorate.core.validation.software import check_reachability, check_software
 from quorate.core.validation.storage import check_storage
 from quorate.model.base import replace
@@ -24,7 +24,7 @@ VALIDATION_CHECKS: Final[tuple[CheckFunction, ...]] = (
     check_networks,
     check_storage,
     check_quorum,
-    check_configuration,
+    check_cluster_problems,
 )
 
 

@@ -6,7 +6,7 @@ from typing import Literal
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.clones import INSTANCE_SEPARATOR, instance_id, instance_node, strip_instance_suffix
-from quorate.model.resources.workload import GroupSpec, Reason, is_desired_online, should_be_online
+from quorate.model.resources.workload import GroupSpec, Reason, should_be_online, should_group_be_online
 
 InstanceHealth = Literal["works", "starts", "failed", "absent"]
 """Health of a clone instance: `starts` includes restarts, and `failed` means that no restart is left.
@@ -59,7 +59,7 @@ def clone_dependency_obstacle(view: ClusterView, group: GroupSpec, node: int) ->
 def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
     needed = view.cloned_groups.get(name.casefold())
     intent = view.intent(needed.id) if needed is not None else None
-    if needed is None or intent is None or not is_desired_online(intent) or node in intent.stopped_on:
+    if needed is None or intent is None or not should_group_be_online(intent) or node in intent.stopped_on:
         return Reason(code="copy_stopped", node=node, subject=name)
     health = instance_health(view, instance_id(needed.id, node))
     code = "copy_starts" if health == "starts" else "copy_failed" if health == "failed" else "copy_absent"
@@ -97,7 +97,7 @@ def dependent_group_names(view: ClusterView, instance: str) -> list[str]:
         if known is None or known.record.owner != node or name not in map(str.casefold, spec.needs_instance_of):
             continue
         status = view.group_status(known.record)
-        if is_desired_online(view.intent(own)) and not (status is not None and status.stopped):
+        if should_group_be_online(view.intent(own)) and not (status is not None and status.stopped):
             found.append(spec.name)
     return sorted(found)
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final, TypeVar
 
 from quorate.core.authority.authority_view import AuthorityView, Versioned
-from quorate.core.view.occupancy import NodeLoadTracker, allocation_of
+from quorate.core.view.occupancy import NodeLoadTracker, current_allocation
 from quorate.model import keys
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.backup.checkpoint import CheckpointState
@@ -470,7 +470,7 @@ class ClusterView:
             self.occupancy.put(group, None)
             return
         group_status = self.group_status(assignment.record)
-        self.occupancy.put(group, allocation_of(spec.record, self.intent(group), assignment.record, group_status))
+        self.occupancy.put(group, current_allocation(spec.record, self.intent(group), assignment.record, group_status))
 
     def _update_voters(self) -> None:
         votes = {node: (known.record.votes, known.record.vote_pending) for node, known in self.nodes.items()}

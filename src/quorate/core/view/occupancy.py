@@ -19,18 +19,18 @@ from quorate.model.resources.workload import (
     GroupSpec,
     GroupStatus,
     SeparationLevel,
-    is_desired_online,
+    should_group_be_online,
 )
 
 ANTI_AFFINITY, AFFINITY, SPREAD = "apart", "together", "spread"
 """The kinds of class that are counted: anti-affinity, affinity and spread."""
-ENFORCED_ANTI_AFFINITY: Final[dict[SeparationLevel, str]] = {
+ENFORCED_ANTI_AFFINITY_KINDS: Final[dict[SeparationLevel, str]] = {
     "node": "strict_node",
     "fault_domain": "strict_fault_domain",
     "site": "strict_site",
 }
 """The class kind for strict anti-affinity at each separation level. It also binds non-strict groups."""
-_WHILE_IT_RUNS = frozenset({ANTI_AFFINITY, *ENFORCED_ANTI_AFFINITY.values()})
+_WHILE_IT_RUNS = frozenset({ANTI_AFFINITY, *ENFORCED_ANTI_AFFINITY_KINDS.values()})
 
 
 class NodeLoad(MutableState):
@@ -165,20 +165,20 @@ def _note(groups: set[str], group: str, sign: int) -> None:
         groups.discard(group)
 
 
-def allocation_of(
+def current_allocation(
     spec: GroupSpec, intent: GroupIntent, assignment: Assignment | None, status: GroupStatus | None
 ) -> Allocation | None:
     """Return the node and capacity that a group occupies; None if it is not meant to run or cannot be placed."""
-    if assignment is None or not is_desired_online(intent):
+    if assignment is None or not should_group_be_online(intent):
         return None
     if assignment.phase == "hold" and status is not None and status.stopped:
         return None
     on_its_way = assignment.phase == "stop" and assignment.to not in (0, assignment.owner)
     leaving = assignment.owner if on_its_way and not (status is not None and status.stopped) else 0
-    return allocation_on(spec, assignment.to or assignment.owner, leaving)
+    return build_allocation(spec, assignment.to or assignment.owner, leaving)
 
 
-def allocation_on(spec: GroupSpec, node: int, leaving: int = 0) -> Allocation:
+def build_allocation(spec: GroupSpec, node: int, leaving: int = 0) -> Allocation:
     """Build a group's allocation on `node`. `leaving` is the node where it is still stopping, or 0."""
     if not (spec.anti_affinity_class_names or spec.affinity_class_names or spec.spread_class_names):
         return Allocation(node, spec.demand, (), leaving)
@@ -187,7 +187,7 @@ def allocation_on(spec: GroupSpec, node: int, leaving: int = 0) -> Allocation:
         (AFFINITY, spec.affinity_class_names),
         (SPREAD, spec.spread_class_names),
         (
-            ENFORCED_ANTI_AFFINITY[spec.separation_level],
+            ENFORCED_ANTI_AFFINITY_KINDS[spec.separation_level],
             spec.anti_affinity_class_names if spec.anti_affinity_enforced else (),
         ),
     )

@@ -60,7 +60,7 @@ def resource_state_text(state: ResourceState) -> str:
     return state_phrase(display_state(state)) + unable.get(state, "")
 
 
-def cause_sentence(cause: str) -> str:
+def describe_assignment_cause(cause: str) -> str:
     """Return the text that explains why a group got its owner, for a cause code such as `node_lost`."""
     found = ASSIGNMENT_CAUSES.get(cause)
     return found.text if found is not None else cause or "no cause is recorded"

@@ -20,8 +20,8 @@ from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT_MACHINE_NAME, LabError
 from quorate.runtime.command_lines import python_module_argv
 
-START_TIMEOUT_S: Final = 10.0
-EXIT_TIMEOUT_S: Final = 10.0
+PROBER_START_TIMEOUT_S: Final = 10.0
+PROBER_EXIT_TIMEOUT_S: Final = 10.0
 
 
 @contextmanager
@@ -47,13 +47,13 @@ def run_prober(
         yield
     finally:
         prober.terminate()
-        code = prober.wait(EXIT_TIMEOUT_S)
+        code = prober.wait(PROBER_EXIT_TIMEOUT_S)
     if code:
         raise LabError("prober_failed", status=code, file=path)
 
 
 def _wait_for_start(prober: subprocess.Popen[bytes], path: Path, size_before: int) -> None:
-    deadline_s = time.monotonic() + START_TIMEOUT_S
+    deadline_s = time.monotonic() + PROBER_START_TIMEOUT_S
     while not (path.exists() and path.stat().st_size > size_before):
         if prober.poll() is not None or time.monotonic() >= deadline_s:
             raise LabError("prober_unresponsive", file=path)

@@ -25,7 +25,7 @@ from quorate.wire.program_requests import (
 
 NODE_NAME: Final = "node1"
 KEYS_PATH: Final = "/v1/keys"
-STORAGE_PATH_PREFIXES: Final = (f"{KEYS_PATH}/", "/v1/locks", "/v1/node-attributes/")
+DATA_API_URL_PREFIXES: Final = (f"{KEYS_PATH}/", "/v1/locks", "/v1/node-attributes/")
 
 
 class FakeCluster:
@@ -64,7 +64,7 @@ class FakeCluster:
                 return json_response(
                     [name for name in names_of_keys if name.startswith(request.query.get("prefix", ""))]
                 )
-            case method, path if path.startswith(STORAGE_PATH_PREFIXES):
+            case method, path if path.startswith(DATA_API_URL_PREFIXES):
                 return self._handle_stored(method, request)
             case method, path:
                 return error_response(404, error("program_path_unknown", method=method, path=path))

@@ -16,7 +16,7 @@ from typing import Any, Final
 from quorate.files.mounts import all_mounts
 
 HELPER_PROCESS_PATTERNS: Final = ("quorate.adapters.process.helper", "quorate-sandbox")
-PROGRAM_TIMEOUT_S: Final = 10.0
+SNAPSHOT_COMMAND_TIMEOUT_S: Final = 10.0
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -73,13 +73,13 @@ def _units() -> Iterator[MachineItem]:
 
 def _lines(kind: str, *argv: str) -> Iterator[MachineItem]:
     try:
-        done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=PROGRAM_TIMEOUT_S)
+        done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=SNAPSHOT_COMMAND_TIMEOUT_S)
     except (OSError, subprocess.TimeoutExpired):
         return
     yield from (MachineItem(kind, line.strip()) for line in done.stdout.splitlines() if line.strip())
 
 
 def _json(*argv: str) -> list[dict[str, Any]]:
-    done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=PROGRAM_TIMEOUT_S)
+    done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=SNAPSHOT_COMMAND_TIMEOUT_S)
     found: list[dict[str, Any]] = json.loads(done.stdout or "[]")
     return [one for one in found if one]

@@ -43,12 +43,12 @@ def check_on_machine(
         if file is not None:
             shutil.copyfile(file, lab.directory / SHARED_DIRECTORY / file.name)
             target = f"{SHARED_MOUNT_POINT}/{file.name}"
-        return tuple(run_conformance_test_on(lab, target, properties, say))
+        return tuple(run_conformance_test_in_lab(lab, target, properties, say))
     finally:
         destroy_lab(lab.directory)
 
 
-def run_conformance_test_on(
+def run_conformance_test_in_lab(
     lab: Lab, target: str, properties: Mapping[str, PropertyValue], say: Callable[[str], None]
 ) -> Iterator[TypeCheck]:
     """Run the conformance test of a resource type on the lab's first machine, and yield each result.

@@ -34,7 +34,7 @@ TEST_GROUP_NAME: Final = "checked"
 TEST_VIRTUAL_IP: Final = "10.77.9.120"
 WRITER_THREADS: Final = 4
 WRITE_TIMEOUT_S: Final = 10
-READY_TIMEOUT_S: Final = 120.0
+RECOVERY_TIMEOUT_S: Final = 120.0
 """Timeout until clients can write again, or until all replicas are in sync."""
 TYPICAL_FAILOVER_S: Final = 5.0
 TYPICAL_REPLICA_CATCH_UP_S: Final = 1.5
@@ -135,13 +135,13 @@ class WriteLoad:
         """Wait until more writes are acknowledged. Return False on timeout."""
         with self._changed:
             wanted = len(self.acknowledged) + MIN_WRITES_AFTER_FAILURE
-            return self._changed.wait_for(lambda: len(self.acknowledged) >= wanted, READY_TIMEOUT_S)
+            return self._changed.wait_for(lambda: len(self.acknowledged) >= wanted, RECOVERY_TIMEOUT_S)
 
     def lost_writes(self) -> set[int]:
         """Return the acknowledged numbers that the current primary lacks. May raise LabError."""
         with self._changed:
             acknowledged = set(self.acknowledged)
-        return acknowledged - self._read(READY_TIMEOUT_S)
+        return acknowledged - self._read(RECOVERY_TIMEOUT_S)
 
     def forget(self, numbers: set[int]) -> None:
         """Stop tracking these acknowledged writes, so that their loss is reported only once."""
@@ -174,7 +174,7 @@ class FaultInjector:
             roles = [replica.role for replica in group.replication.replicas] if group.replication is not None else []
             return group.state == "online" and sorted(roles) == [*["complete"] * (len(roles) - 1), "primary"]
 
-        self._scenario.wait_until("all replicas follow", all_follow, READY_TIMEOUT_S)
+        self._scenario.wait_until("all replicas follow", all_follow, RECOVERY_TIMEOUT_S)
         self._scenario.reset_failures()
 
     def _show(self) -> GroupView:
@@ -186,7 +186,7 @@ class FaultInjector:
         return "; ".join((found.headline, *found.why_not_running, *found.waits_for))
 
     def _owner(self) -> str:
-        self._scenario.wait_until("the group is online", lambda: self._show().state == "online", READY_TIMEOUT_S)
+        self._scenario.wait_until("the group is online", lambda: self._show().state == "online", RECOVERY_TIMEOUT_S)
         return self._show().owner
 
     def _others(self, node: str) -> list[str]:
@@ -249,11 +249,11 @@ class FaultInjector:
     def _loss_during_return(self) -> Iterator[None]:
         previous = self._owner()
         self._lab.power_off(previous)
-        self._scenario.wait_until("another node has the group", lambda: self._owner() != previous, READY_TIMEOUT_S)
+        self._scenario.wait_until("another node has the group", lambda: self._owner() != previous, RECOVERY_TIMEOUT_S)
         current = self._owner()
         self._lab.power_on(previous, CLI_ARGV)
         self._scenario.wait_until(
-            "the previous primary is back", lambda: self._is_up(previous), READY_TIMEOUT_S, eager=True
+            "the previous primary is back", lambda: self._is_up(previous), RECOVERY_TIMEOUT_S, eager=True
         )
         time.sleep(self._choose.uniform(0.0, TYPICAL_REPLICA_CATCH_UP_S))
         self._lab.power_off(current)
@@ -356,7 +356,7 @@ def _inject_and_check(
     trial.wait_for_replicas()  # without them, the cluster may have to wait for the nodes that fail
     with failure():
         if not clients.can_write():
-            return f"clients could not write within {READY_TIMEOUT_S:.0f} s ({trial.explain()})"
+            return f"clients could not write within {RECOVERY_TIMEOUT_S:.0f} s ({trial.explain()})"
     return ""
 
 

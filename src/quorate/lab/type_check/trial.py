@@ -29,7 +29,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import KERNEL_ENFORCED_HANDLE_KINDS, resolve_properties, secret_values
 from quorate.resource_host.facilities.address_table import LIFETIME_RENEW_INTERVAL_S
 from quorate.resources import find_type
-from quorate.resources.loading.custom_types import load_type_from
+from quorate.resources.loading.custom_types import load_type_class
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.schema.resource_types import TypeCheck
@@ -37,11 +37,11 @@ from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem, ResourceType
 from quorate.sdk.testing import EventLoopBlocked, abort_if_blocked
 
-CALL_TIMEOUT_S: Final = 60.0
+METHOD_TIMEOUT_S: Final = 60.0
 CANCELLATION_TIMEOUT_S: Final = 10.0
 """How long to wait for a cancelled start. A resource host also calls `terminate` if a cancelled start continues."""
 SETTLE_TIMEOUT_S: Final = 2.0
-START_INTERRUPTION_POINTS: Final = (0.0, 0.3, 0.7)
+START_INTERRUPT_FRACTIONS: Final = (0.0, 0.3, 0.7)
 """The points at which a start is interrupted, as fractions of its normal duration."""
 MAX_INVALID_VALUES_TESTED: Final = 8
 
@@ -162,7 +162,7 @@ class ConformanceTest:
 
     async def check_interrupted_start(self) -> None:
         """The resource starts again if everything was killed during its start."""
-        for part in START_INTERRUPTION_POINTS:
+        for part in START_INTERRUPT_FRACTIONS:
             interrupted = await self._new_instance()
             starting = start_task(interrupted.online(), "online", raises=Exception)
             await asyncio.sleep(part * self._start_s)
@@ -241,7 +241,7 @@ class ConformanceTest:
                 continue
             resource = await self._new_instance(properties)
             try:
-                async with asyncio.timeout(CALL_TIMEOUT_S):
+                async with asyncio.timeout(METHOD_TIMEOUT_S):
                     await resource.online()
             except (ResourceProblem, FacilityError, TimeoutError):
                 pass
@@ -280,11 +280,11 @@ class ConformanceTest:
         """Call a method of the type. Raise `RuleViolation` if it fails or times out."""
         function: Callable[[], Awaitable[object]] = getattr(resource, method)
         try:
-            with abort_if_blocked(CALL_TIMEOUT_S + SETTLE_TIMEOUT_S):
-                async with asyncio.timeout(CALL_TIMEOUT_S):
+            with abort_if_blocked(METHOD_TIMEOUT_S + SETTLE_TIMEOUT_S):
+                async with asyncio.timeout(METHOD_TIMEOUT_S):
                     return await function()
         except TimeoutError:
-            raise RuleViolation(f"{method} did not return within {CALL_TIMEOUT_S:g} s") from None
+            raise RuleViolation(f"{method} did not return within {METHOD_TIMEOUT_S:g} s") from None
         except (ResourceProblem, FacilityError) as problem:
             raise RuleViolation(f"{method} failed: {problem}") from problem
         except EventLoopBlocked:
@@ -438,7 +438,7 @@ def main() -> None:
     os.dup2(2, 1)  # keep the type's output out of the result stream
     _prepare_machine()
     properties = decode(sys.stdin.buffer.read(), ConformanceTestRequest).properties
-    kind = load_type_from(Path(sys.argv[1])) if "/" in sys.argv[1] else find_type(sys.argv[1])
+    kind = load_type_class(Path(sys.argv[1])) if "/" in sys.argv[1] else find_type(sys.argv[1])
 
     def report(one: ConformanceTestEvent) -> None:
         os.write(results_fd, encode(one) + b"\n")

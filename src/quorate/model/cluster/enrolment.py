@@ -12,7 +12,7 @@ from quorate.model.base import Value
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.security.shared_keys import NodeKeys
 
-JOIN_AFTER_EVICTION_CODE: Final = "add_evict_delay"
+JOIN_TOO_SOON_ERROR_CODE: Final = "add_evict_delay"
 """Error code for a join soon after an eviction. It is temporary, so the joining machine waits and retries."""
 
 

@@ -10,8 +10,8 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 
-MAX_RECORDED_PAUSES: Final = 20
-PAUSE_RETENTION_S: Final = 30 * 86_400.0
+MAX_RECORDED_NODE_PAUSES: Final = 20
+NODE_PAUSE_RETENTION_S: Final = 30 * 86_400.0
 
 
 class LeaseGapReport(Value, frozen=True, kw_only=True):

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.base import Value
-from quorate.model.quorum.etcd_versions import EtcdReport
+from quorate.model.quorum.etcd_versions import NodeEtcdVersions
 
 VERSION: Final = "1.1.0"
 PROTOCOL_RELEASE: Final = 4
@@ -36,7 +36,7 @@ class SoftwareInfo(Value, frozen=True, kw_only=True):
     """The id of the last request to upgrade this node that has a result."""
     upgrade_problem: str = ""
     """Why that upgrade failed. Empty if it succeeded."""
-    etcd: EtcdReport = EtcdReport()
+    etcd: NodeEtcdVersions = NodeEtcdVersions()
 
 
 LOCAL_SOFTWARE_INFO: Final = SoftwareInfo(

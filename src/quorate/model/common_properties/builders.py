@@ -7,8 +7,14 @@ from typing import Final, Literal, get_args, get_origin
 
 from quorate.model.base import LocalValue, Value, field_types_and_defaults
 from quorate.model.resources.path_use import PathUse
-from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.properties import (
+    PropertyApplyMode,
+    PropertyDefinition,
+    PropertyForm,
+    PropertyKind,
+    PropertyValue,
+)
+from quorate.model.resources.resource_type import UINT32_MAX
 
 
 class PropertySchema(LocalValue):
@@ -62,7 +68,7 @@ def settable_property(
 def _kind_and_default(field: object) -> tuple[PropertyKind, PropertyValue]:
     match field:
         case None:
-            return PropertyKind.INTEGER, NEVER_MS
+            return PropertyKind.INTEGER, UINT32_MAX
         case bool():
             return PropertyKind.BOOLEAN, field
         case int():
@@ -83,7 +89,7 @@ def read_only_property(name: str, alias: str, description: str) -> PropertyDefin
         kind=PropertyKind.STRING,
         words=description,
         read_only=True,
-        takes_effect=ApplyTime.AT_ONCE,
+        takes_effect=PropertyApplyMode.AT_ONCE,
     )
 
 

@@ -17,7 +17,7 @@ from quorate.model.common_properties.builders import (
 )
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 
 cluster_property: Final = partial(settable_property, ClusterSpec)
 
@@ -31,8 +31,8 @@ CLUSTER_PROPERTIES: Final = (
     cluster_property("add_evict_delay_s", "AddEvictDelay", "time after an eviction in which no machine can join", 0,
         600, "s"),
     cluster_property("quarantine_threshold", "QuarantineThreshold",
-        "failures within an hour after which a node is in quarantine; 0: never", 0, NEVER_MS),
-    cluster_property("quarantine_duration_s", "QuarantineDuration", "how long a node stays in quarantine", 0, NEVER_MS,
+        "failures within an hour after which a node is in quarantine; 0: never", 0, UINT32_MAX),
+    cluster_property("quarantine_duration_s", "QuarantineDuration", "how long a node stays in quarantine", 0, UINT32_MAX,
         "s"),
     cluster_property("expulsion_limit", "", "nodes that may be declared down within expulsion_period_s; 0: no limit",
         0, 64),
@@ -77,7 +77,7 @@ CLUSTER_PROPERTIES: Final = (
         "how long groups wait for their preferred nodes when the cluster forms", 0, 3600, "s"),
     cluster_property("group_dependency_timeout_s", "GroupDependencyTimeout",
         "how long a group waits for the groups that it depends on; after that it starts without them",
-        0, NEVER_MS, "s", named={NEVER_MS: "never"}),
+        0, UINT32_MAX, "s", named={UINT32_MAX: "never"}),
     cluster_property("priority_stagger_s", "", "how long groups wait for groups with a higher priority", 0, 3600, "s"),
     cluster_property("start_limit", "", "groups that may start on one node at the same time; 0: no limit", 0, 10_000),
     cluster_property("drain_limit", "", "groups that may leave one node at the same time; 0: no limit", 0, 10_000),

@@ -18,8 +18,8 @@ from quorate.model.common_properties.builders import (
     settable_property,
 )
 from quorate.model.resources.properties import PropertyForm
-from quorate.model.resources.resource_type import NEVER_MS
-from quorate.model.resources.workload import ALL_INSTANCES, GroupSetSpec, GroupSpec
+from quorate.model.resources.resource_type import UINT32_MAX
+from quorate.model.resources.workload import INSTANCES_ON_ALL_NODES, GroupSetSpec, GroupSpec
 
 group_property: Final = partial(settable_property, GroupSpec)
 group_set_property: Final = partial(settable_property, GroupSetSpec)
@@ -32,8 +32,8 @@ GROUP_PROPERTIES: Final = (
     group_property("auto_failback_type", "AutoFailbackType",
         "failback to a better preferred owner", 0, 1, named={0: "never", 1: "automatic"}),
     group_property("failover_threshold", "FailoverThreshold",
-        "failovers without a pause within failover_period_h; 0: none at all; automatic: nodes minus 1", 0, NEVER_MS,
-        named={NEVER_MS: "automatic"}),
+        "failovers without a pause within failover_period_h; 0: none at all; automatic: nodes minus 1", 0, UINT32_MAX,
+        named={UINT32_MAX: "automatic"}),
     group_property("failover_period_h", "FailoverPeriod", "period in which failovers are counted", 0, 1193, "h"),
     group_property("priority", "Priority",
         "groups with a higher priority are placed and started first; 0: start only on request", 0, 4999),
@@ -61,8 +61,8 @@ GROUP_PROPERTIES: Final = (
         "checks that the owner should pass: the group leaves a node on which one fails, if another node passes all",
         form=PropertyForm.WORD),
     group_property("needs_labels", "", "the group runs only on nodes with all these labels", form=PropertyForm.WORD),
-    group_property("instances", "", "on how many nodes the group runs at once", 1, ALL_INSTANCES,
-        named={ALL_INSTANCES: "all"}),
+    group_property("instances", "", "on how many nodes the group runs at once", 1, INSTANCES_ON_ALL_NODES,
+        named={INSTANCES_ON_ALL_NODES: "all"}),
     group_property("needs_instance_of", "",
         "names of cloned groups: this group runs on a node where their instances work", form=PropertyForm.WORD),
     group_property("sticky", "", "the group prefers its last node, unless a stronger rule prefers another node"),
@@ -112,7 +112,7 @@ GROUP_SET_PROPERTIES: Final = (
     group_set_property("startup_setting", "StartupSetting",
         "when the set is ready: 1 after a delay, 2 to 4 when its groups are online", 1, 4),
     group_set_property("startup_count", "StartupCount",
-        "how many of its groups must be ready", 0, NEVER_MS, named={0: "majority", NEVER_MS: "all"}),
+        "how many of its groups must be ready", 0, UINT32_MAX, named={0: "majority", UINT32_MAX: "all"}),
     group_set_property("startup_delay_s", "StartupDelay", "delay until the set is ready", 0, 86_400, "s"),
 )
 # fmt: on

@@ -20,7 +20,7 @@ from quorate.model.resources.properties import (
     check_property_value,
     parse_property_value,
 )
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 
 _WITH_MAINTENANCE = ("cluster", "node", "group", "resource")
 
@@ -93,7 +93,7 @@ def validate_record_properties(
 
 
 def _as_field(definition: PropertyDefinition, value: PropertyValue) -> object:
-    if definition.default == NEVER_MS and value == NEVER_MS:
+    if definition.default == UINT32_MAX and value == UINT32_MAX:
         return None
     if not isinstance(value, list):
         return value

@@ -14,8 +14,8 @@ from quorate.model.base import Value, decode, encode
 from quorate.model.monitoring.incident import IncidentOutcome
 
 COMPRESSION_THRESHOLD_BYTES: Final = 16 << 10
-MAX_COMPRESSED_BYTES: Final = 300 << 10
-MAX_UNCOMPRESSED_BYTES: Final = 32 << 20
+MAX_COMPRESSED_EDIT_BYTES: Final = 300 << 10
+MAX_RAW_EDIT_BYTES: Final = 32 << 20
 
 JsonObject = dict[str, Any]
 
@@ -53,7 +53,7 @@ def pack_edits(edits: tuple[KeyEdit, ...]) -> ChangeEditsRecord:
     if len(plain) < COMPRESSION_THRESHOLD_BYTES:
         return ChangeEditsRecord(edits=edits)
     packed = zlib.compress(plain)
-    too_large = len(plain) > MAX_UNCOMPRESSED_BYTES or len(packed) > MAX_COMPRESSED_BYTES
+    too_large = len(plain) > MAX_RAW_EDIT_BYTES or len(packed) > MAX_COMPRESSED_EDIT_BYTES
     return ChangeEditsRecord(left_out=len(edits)) if too_large else ChangeEditsRecord(packed=packed)
 
 
@@ -61,7 +61,7 @@ def unpack_edits(record: ChangeEditsRecord, where: str) -> tuple[KeyEdit, ...]:
     """Return the edits in a history record, decompressed if needed. Raise CorruptData if they are invalid."""
     if not record.packed:
         return record.edits
-    return decode(decompress(record.packed, MAX_UNCOMPRESSED_BYTES, where), tuple[KeyEdit, ...], where)
+    return decode(decompress(record.packed, MAX_RAW_EDIT_BYTES, where), tuple[KeyEdit, ...], where)
 
 
 ChangeAction = Literal["added", "changed", "removed"]

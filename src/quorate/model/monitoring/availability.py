@@ -56,7 +56,7 @@ class GroupAvailability(Value, frozen=True, kw_only=True):
     """The interruptions by month, such as 2026-12, and by cause."""
 
 
-class CoordinatorActivity(Value, frozen=True, kw_only=True):
+class CoordinatorLastActive(Value, frozen=True, kw_only=True):
     """When the coordinator (the cluster's leader) was last active. Used to compute cluster downtime."""
 
     at_s: float

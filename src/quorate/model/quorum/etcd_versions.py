@@ -28,7 +28,7 @@ class EtcdVersions(Value, frozen=True, kw_only=True):
     """The version with which each member last ran, by the name of its node or of the quorum resource."""
 
 
-class EtcdReport(Value, frozen=True, kw_only=True):
+class NodeEtcdVersions(Value, frozen=True, kw_only=True):
     """The etcd versions that one node reports: installed, running and data format. Unknown fields are empty."""
 
     installed: str = ""
@@ -43,7 +43,7 @@ class EtcdReport(Value, frozen=True, kw_only=True):
     """True from an upgrade of the node until its member runs the installed version, or is found to keep the old one."""
 
 
-class UnsafeUpgrade(LocalValue):
+class UnsafeEtcdUpgrade(LocalValue):
     """Why an etcd member must not start with a given version, and which version to install first."""
 
     why: str
@@ -64,7 +64,7 @@ def format_version(version: Version) -> str:
     return ".".join(map(str, version))
 
 
-def check_etcd_upgrade(known: EtcdVersions, offered: str) -> UnsafeUpgrade | None:
+def check_etcd_upgrade(known: EtcdVersions, offered: str) -> UnsafeEtcdUpgrade | None:
     """Check whether an etcd member may start with the version `offered`.
 
     Return the reason if that is unsafe. Return None if it is safe, or if a version is unknown.
@@ -73,7 +73,7 @@ def check_etcd_upgrade(known: EtcdVersions, offered: str) -> UnsafeUpgrade | Non
     if not series or not data or series == data:
         return None
     if series < data:
-        return UnsafeUpgrade(
+        return UnsafeEtcdUpgrade(
             f"it cannot read the data of the cluster, which are those of etcd {known.data}",
             _describe_upgradable_versions(data),
         )
@@ -82,13 +82,13 @@ def check_etcd_upgrade(known: EtcdVersions, offered: str) -> UnsafeUpgrade | Non
         why = (
             f"the data of the cluster are those of etcd {known.data}, and etcd cannot skip {format_version(following)}"
         )
-        return UnsafeUpgrade(why, _describe_upgradable_versions(following), everywhere=True)
+        return UnsafeEtcdUpgrade(why, _describe_upgradable_versions(following), everywhere=True)
     needed = MIN_VERSION_BEFORE_UPGRADE.get(data, ())
     if older := [
         f"{name} has {one}" for name, one in sorted(known.members.items()) if () < parse_etcd_version(one) < needed
     ]:
         why = f"all members must first run {format_version(needed)} or later, but {', '.join(older)}"
-        return UnsafeUpgrade(why, _describe_upgradable_versions(data), everywhere=True)
+        return UnsafeEtcdUpgrade(why, _describe_upgradable_versions(data), everywhere=True)
     return None
 
 

@@ -11,7 +11,7 @@ from quorate.model.resources.properties import PropertyValue
 
 PATH_SAFE_CHECK_CODE: Final = "path_safe"
 """The code of the check that no ordinary user can change a path that root uses."""
-NOT_RUNNING_CHECK_CODE: Final = "not_running"
+NOT_YET_RUNNING_CHECK_CODE: Final = "not_running"
 """The code of the check that the resource does not run on a node already. See `Manifest.must_not_run_twice`."""
 VALID_PROPERTIES_CHECK_CODE: Final = "values_work"
 """The code of the check that the program of the resource accepts its properties. See `Manifest.tries_values`."""

@@ -87,7 +87,7 @@ PATH_FORMS: Final = frozenset(
 """The property formats whose values are or contain paths."""
 
 
-class ApplyTime(enum.Enum):
+class PropertyApplyMode(enum.Enum):
     """When a changed property takes effect: immediately, or when the resource is next started."""
 
     AT_ONCE = "at_once"
@@ -116,7 +116,7 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     """Who uses the path in the value, and how. A type is refused if a path or a command does not declare this."""
     reference_alias: str = ""
     read_only: bool = False
-    takes_effect: ApplyTime = ApplyTime.NEXT_ONLINE
+    takes_effect: PropertyApplyMode = PropertyApplyMode.NEXT_ONLINE
     secret: bool = False
     """If true, the value is stored encrypted and never shown. The resource type reads it only with `Context.secret`."""
     may_be_secret: bool = False

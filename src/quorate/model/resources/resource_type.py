@@ -26,7 +26,7 @@ from quorate.model.resources.properties import (
     parse_property_value,
 )
 
-NEVER_MS: Final = 0xFFFFFFFF
+UINT32_MAX: Final = 0xFFFFFFFF
 """The value for an infinite timeout: all 32 bits set (behaviours 04 §1.1)."""
 
 MAX_NODES: Final = 64

@@ -136,7 +136,7 @@ CORE_ADDRESS_RESOURCE_ID: Final = "636f7265-0000-4000-8000-000000000002"
 """The id of the resource for the cluster's virtual IP."""
 
 
-ALL_INSTANCES: Final = 64
+INSTANCES_ON_ALL_NODES: Final = 64
 """Maximum number of instances. This value means one on every node."""
 
 
@@ -473,7 +473,7 @@ def should_be_online(spec: ResourceSpec, intent: GroupIntent) -> bool:
     return intent.own_states.get(spec.id, intent.persistent_state)
 
 
-def is_desired_online(intent: GroupIntent) -> bool:
+def should_group_be_online(intent: GroupIntent) -> bool:
     """Return True if any resource of the group should be online."""
     return intent.persistent_state or any(intent.own_states.values())
 

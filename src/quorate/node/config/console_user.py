@@ -10,19 +10,19 @@ import pwd
 from typing import Final
 
 CONSOLE_USER: Final = "quorate-console"
-FALLBACK_UID: Final = 65_530
+CONSOLE_FALLBACK_UID: Final = 65_530
 """The UID and GID to use if that user does not exist.
 
 Neither Debian nor systemd assigns this ID. `nobody` is unsuitable: its other processes could read passwords from the
 console's memory."""
 
 
-def console_ids() -> tuple[int, int]:
+def console_uid_and_gid() -> tuple[int, int]:
     """Return the UID and GID of the web console."""
     if os.geteuid() != 0:
         return os.geteuid(), os.getegid()
     try:
         user = pwd.getpwnam(CONSOLE_USER)
     except KeyError:
-        return FALLBACK_UID, FALLBACK_UID
-    return (user.pw_uid, user.pw_gid) if user.pw_uid and user.pw_gid else (FALLBACK_UID, FALLBACK_UID)
+        return CONSOLE_FALLBACK_UID, CONSOLE_FALLBACK_UID
+    return (user.pw_uid, user.pw_gid) if user.pw_uid and user.pw_gid else (CONSOLE_FALLBACK_UID, CONSOLE_FALLBACK_UID)

@@ -17,7 +17,7 @@ from quorate.model.base import CorruptData, decode
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.records import WatchBatch
-from quorate.node.config.console_user import console_ids
+from quorate.node.config.console_user import console_uid_and_gid
 from quorate.node.context import NodeContext
 from quorate.node.daemon.api_context import ApiContext
 from quorate.node.daemon.run_loop import RunLoop
@@ -181,7 +181,7 @@ def _load_console(context: NodeContext) -> tuple[ConsoleProxy, ConsoleSocket] | 
 
     if not context.settings.console_port:
         return None
-    paths, (user_id, _) = context.file_paths, console_ids()
+    paths, (user_id, _) = context.file_paths, console_uid_and_gid()
     proxy = ConsoleProxy(paths.console_socket, user_id, lambda: context.send_to_sentinel(RunConsole()))
     return proxy, ConsoleSocket(paths.console_daemon_socket, user_id)
 

@@ -9,10 +9,10 @@ from quorate.model.resources.workload import Assignment
 from quorate.node.log import log
 from quorate.runtime.clock import boot_time_s
 
-MIN_REPEAT_INTERVAL_S: Final = 1.0
+MIN_LOG_REPEAT_INTERVAL_S: Final = 1.0
 """The minimum interval between two log lines about the same decision."""
 
-ROUTINE_DECISIONS: Final = frozenset({"renew by reading"})
+DEBUG_LEVEL_DECISIONS: Final = frozenset({"renew by reading"})
 """Decisions that are made all the time. They are logged only at the level `debug`."""
 
 
@@ -29,11 +29,11 @@ class DecisionLog:
         The same decision is logged at most once a second, because some are repeated at every retry.
         """
         now_s, key = boot_time_s(), (rule, branch, node, detail)
-        self._logged_at = {known: at for known, at in self._logged_at.items() if now_s - at < MIN_REPEAT_INTERVAL_S}
+        self._logged_at = {known: at for known, at in self._logged_at.items() if now_s - at < MIN_LOG_REPEAT_INTERVAL_S}
         if key in self._logged_at:
             return
         self._logged_at[key] = now_s
-        (log.debug if branch in ROUTINE_DECISIONS else log.info)(
+        (log.debug if branch in DEBUG_LEVEL_DECISIONS else log.info)(
             "authority", rule=rule, branch=branch, node=node, detail=detail
         )
 

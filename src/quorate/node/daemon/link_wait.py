@@ -17,7 +17,7 @@ from quorate.model.problems import Problem, warning
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 
-CHECK_INTERVAL_S: Final = 0.2
+LINK_POLL_INTERVAL_S: Final = 0.2
 
 
 def addresses_with_carrier() -> frozenset[str] | None:
@@ -75,8 +75,8 @@ class LinkWaiter:
                 detail=f"this node waits up to {self._timeout_s:g} s before it forms a cluster; missing networks: "
                 f"{', '.join(self.unusable_networks)}",
             )
-            for _ in range(math.ceil(self._timeout_s / CHECK_INTERVAL_S)):
-                await asyncio.sleep(min(CHECK_INTERVAL_S, self._timeout_s))
+            for _ in range(math.ceil(self._timeout_s / LINK_POLL_INTERVAL_S)):
+                await asyncio.sleep(min(LINK_POLL_INTERVAL_S, self._timeout_s))
                 if self.check():
                     log.info("links", detail="all networks can be used")
                     break

@@ -12,7 +12,7 @@ from quorate.core.network.discovery import timings_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.problems import Refused
-from quorate.model.quorum.etcd_versions import EtcdReport
+from quorate.model.quorum.etcd_versions import NodeEtcdVersions
 from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
@@ -52,7 +52,7 @@ def load_context(file_paths: FilePaths) -> NodeContext:
     prevents_quorum = os.environ.get(PREVENT_QUORUM_ENV_VAR, "").casefold() in {"1", "true", "yes"}
     membership.may_form = not prevents_quorum
     known = load_versions(file_paths.etcd_versions)
-    versions = EtcdReport(
+    versions = NodeEtcdVersions(
         installed=os.environ.get(ETCD_VERSION_ENV_VAR, ""),
         running=known.members.get(identity.name, ""),
         data=known.data,

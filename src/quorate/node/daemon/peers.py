@@ -12,7 +12,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.node.context import NodeContext
 from quorate.wire import sentinel_channel as channel
 
-VOTER_DISCOVERY_AFTER_S: Final = 3.0
+VOTER_DISCOVERY_DELAY_S: Final = 3.0
 """If the known voters have not responded for this long, the votes may have moved to other nodes."""
 
 
@@ -50,7 +50,7 @@ class PeerEndpoints:
         context = self._context
         heard = {one.peer.node for one in context.heard() if not one.silent}
         silent_nodes = frozenset(spec.node for spec in context.nodes()) - heard - {context.node}
-        searches = not context.cache_updated_at or context.cache_age_s() >= VOTER_DISCOVERY_AFTER_S
+        searches = not context.cache_updated_at or context.cache_age_s() >= VOTER_DISCOVERY_DELAY_S
         working = nodes_with_etcd_leader(context.known_epoch, context.heard()) if searches else frozenset()
         replaced = frozenset(one.peer.node for one in peers_on_older_timeline(context.known_epoch, context.heard()))
         if (silent_nodes, working, replaced) != (self._silent_nodes, self._working, self._replaced):

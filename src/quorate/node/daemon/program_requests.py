@@ -28,7 +28,7 @@ from quorate.wire.program_requests import DISK_CLAIM_PATH, NO_CONTENT_RESPONSE, 
 
 PACEMAKER_STATUS_PATH: Final = "/v1/pacemaker-status"
 LOCKS_PATH: Final = "/v1/locks"
-REQUEST_TIMEOUT_S: Final = 8.0
+PROGRAM_REQUEST_TIMEOUT_S: Final = 8.0
 """The timeout of a request. The resource host waits a little longer."""
 RETRY_INTERVAL_S: Final = 0.2
 MAX_REQUEST_THREADS: Final = 8
@@ -78,7 +78,7 @@ class ProgramRequestHandler:
             return None
         if message.request.path.startswith(LOCKS_PATH):
             return self._handle_lock(host, message) if self._locks_known() else None
-        async with asyncio.timeout(REQUEST_TIMEOUT_S):
+        async with asyncio.timeout(PROGRAM_REQUEST_TIMEOUT_S):
             if message.request.path == PACEMAKER_STATUS_PATH:
                 from quorate.node.daemon.pacemaker_status import pacemaker_status  # few nodes have OCF agents
 

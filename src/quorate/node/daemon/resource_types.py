@@ -15,7 +15,14 @@ from quorate.model.resources.registered_type import code_digest
 from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
 from quorate.model.resources.resource_type import Manifest, PropertyRejection
 from quorate.model.resources.units import unit_name_of_type
-from quorate.resources import BUILT_IN_TYPES, UnknownType, find_manifest, find_type, is_ocf_agent_type, needs_subprocess
+from quorate.resources import (
+    BUILT_IN_TYPES,
+    UnknownType,
+    find_manifest,
+    find_type,
+    is_ocf_agent_type,
+    manifest_needs_subprocess,
+)
 from quorate.resources.loading.custom_types import TypeLoadError, custom_type_names, read_manifest_from_source
 from quorate.runtime.disk_executor import DiskExecutor
 from quorate.runtime.threads import is_in_event_loop
@@ -46,7 +53,7 @@ class InstalledTypes:
 
     def why_unusable(self, type_name: str) -> str:
         """Load a resource type. Return an error message if it is unusable here, else "". This can take seconds."""
-        if not is_in_event_loop() or not needs_subprocess(type_name):
+        if not is_in_event_loop() or not manifest_needs_subprocess(type_name):
             try:
                 self._manifests[type_name] = find_manifest(type_name)
             except UnknownType as problem:

@@ -8,7 +8,7 @@ import math
 from collections.abc import Awaitable, Callable, Coroutine
 from contextvars import Context
 
-from quorate.core.authority.forced_epoch import is_superseded
+from quorate.core.authority.forced_epoch import was_quorum_forced_since
 from quorate.core.authority.messages import Order, Renewal, SuspendLimits
 from quorate.core.authority.step_context import RuleLogEntry
 from quorate.core.group_run import BringOnline
@@ -142,7 +142,9 @@ class RunLoop:
         if self._tasks is None or self._stepping:
             return
         context = self._context
-        is_replaced = stop_if_quorum_was_forced(context) or is_superseded(context.view.authority.epoch, context.heard())
+        is_replaced = stop_if_quorum_was_forced(context) or was_quorum_forced_since(
+            context.view.authority.epoch, context.heard()
+        )
         if is_replaced and not self._restarts:
             log.retry("replication", detail="quorum was forced on another node; a new daemon reads its data")
             self._restarts = True

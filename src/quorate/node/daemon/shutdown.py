@@ -10,7 +10,7 @@ import contextlib
 from collections.abc import Awaitable, Callable
 
 from quorate.core.placement.choose import placement_violation
-from quorate.core.quorum.vote_of_stopping_node import is_giving_up_vote
+from quorate.core.quorum.vote_of_stopping_node import should_drop_vote_on_stop
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Put, unchanged_guard
@@ -96,7 +96,7 @@ class GracefulShutdown:
         context, view = self._context, self._context.view
         try:
             async with asyncio.timeout(VOTE_REMOVAL_TIMEOUT_S):
-                while is_giving_up_vote(view, context.node) and (
+                while should_drop_vote_on_stop(view, context.node) and (
                     context.node in view.authority.voters | view.authority.pending_voters
                 ):
                     await context.stepped()

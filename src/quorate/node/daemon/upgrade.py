@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from quorate.core.membership.upgrade_order import next_node_to_upgrade, pending_upgrade
-from quorate.core.membership.versions import incompatibility_reason, software_of
+from quorate.core.membership.versions import incompatibility_reason, reported_software
 from quorate.files.path_permissions import writable_file_problem
 from quorate.model.base import CorruptData, decode, replace
 from quorate.model.cluster.versions import SoftwareInfo
@@ -68,7 +68,9 @@ class UpgradeTask:
     def on_reexec(self, request: str) -> None:
         """Record that the node's supervisor process has re-executed itself. `request` is the upgrade's ID."""
         self._replaced_for = request
-        if software_of(self._context.view, self._context.node).upgrade == request:  # only the daemon has restarted
+        if (
+            reported_software(self._context.view, self._context.node).upgrade == request
+        ):  # only the daemon has restarted
             self._report_replacement()
 
     def _report_replacement(self) -> None:

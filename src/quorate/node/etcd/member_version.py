@@ -14,15 +14,15 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.member_config import EtcdBinaryNotFound
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable, parse_versions
 from quorate.core.membership.etcd_versions import etcd_versions, installed_etcd_problems
-from quorate.core.membership.versions import software_of
+from quorate.core.membership.versions import reported_software
 from quorate.core.timings.member_timings import has_majority_without, is_profile_changing
 from quorate.model.base import encode, replace
 from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
-from quorate.model.quorum.etcd_versions import EtcdReport, parse_etcd_version
+from quorate.model.quorum.etcd_versions import NodeEtcdVersions, parse_etcd_version
 from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember, etcd_binary
-from quorate.node.etcd.release_check import check_version, load_versions, read_binary_version
+from quorate.node.etcd.release_check import etcd_version_problem, load_versions, read_binary_version
 from quorate.node.log import log
 from quorate.node.store_client import tls_context
 from quorate.runtime.clock import boot_time_s
@@ -48,10 +48,10 @@ class MemberVersionTask:
         self._saved = load_versions(context.file_paths.etcd_versions)
 
     @property
-    def _report(self) -> EtcdReport:
+    def _report(self) -> NodeEtcdVersions:
         return self._context.membership.software.etcd
 
-    def _set_report(self, report: EtcdReport) -> None:
+    def _set_report(self, report: NodeEtcdVersions) -> None:
         membership = self._context.membership
         membership.software = replace(membership.software, etcd=report)
 
@@ -74,7 +74,11 @@ class MemberVersionTask:
             self._query_at_s = now_s + IDLE_POLL_INTERVAL_S
             await self._query_own_member(pid)
             await self._query_quorum_resource()
-        if self._report.restarts and context.is_up() and software_of(self._view, context.node).etcd == self._report:
+        if (
+            self._report.restarts
+            and context.is_up()
+            and reported_software(self._view, context.node).etcd == self._report
+        ):
             await self._restart(pid)
         await self._save()
 
@@ -122,7 +126,7 @@ class MemberVersionTask:
             has_member
             and not self._restarted_pid
             and report.installed != report.running
-            and not check_version(report.installed, untested=context.settings.allow_untested_etcd)
+            and not etcd_version_problem(report.installed, untested=context.settings.allow_untested_etcd)
             and not installed_etcd_problems(view, context.node)
             and has_majority_without(view, context.node)
             and not is_profile_changing(view)

@@ -24,7 +24,7 @@ from quorate.runtime.process_setup import etcd_environment
 
 SUPPORTED_ETCD_VERSIONS_TEXT: Final = "3.4.21 or later of 3.4, 3.5.6 or later of 3.5, or 3.6"
 
-VERSION_TIMEOUT_S: Final = 30.0
+ETCD_VERSION_TIMEOUT_S: Final = 30.0
 """The timeout of `etcd --version`. It normally takes about 15 ms, but much longer while a machine boots."""
 
 
@@ -62,7 +62,7 @@ def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> EtcdCheck
         return EtcdCheckResult(problems=(error("node_file_unsafe", where=binary, file=binary, reason=reason),))
     try:
         ended = ChildProgram(
-            (binary, "--version"), timeout_s=VERSION_TIMEOUT_S, environment=etcd_environment(), is_urgent=True
+            (binary, "--version"), timeout_s=ETCD_VERSION_TIMEOUT_S, environment=etcd_environment(), is_urgent=True
         ).run_blocking()
     except OSError:
         return EtcdCheckResult(problems=(error("etcd_not_executable", where=binary, file=binary),))
@@ -70,7 +70,7 @@ def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> EtcdCheck
         return EtcdCheckResult()  # a machine too busy to respond must still be able to start
     text = ended.output.decode(errors="replace")
     if version := parse_version(text):
-        why = check_version(version, untested=settings.allow_untested_etcd)
+        why = etcd_version_problem(version, untested=settings.allow_untested_etcd)
     else:
         why = f"this etcd does not report its release, but prints {text.partition(chr(10))[0][:80]!r}"
     refused = error("etcd_release_refused", where=binary, reason=why, accepted=SUPPORTED_ETCD_VERSIONS_TEXT)
@@ -97,7 +97,7 @@ def read_binary_version(binary: Path) -> str:
     return check_etcd(Settings(etcd=str(binary))).version
 
 
-def check_version(shown: str, *, untested: bool = False) -> str:
+def etcd_version_problem(shown: str, *, untested: bool = False) -> str:
     """Return why the etcd version `shown` must not be used, or "" if it is accepted.
 
     Rejected versions:

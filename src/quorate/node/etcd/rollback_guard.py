@@ -24,8 +24,8 @@ from quorate.core.quorum.member_rollback import (
     detect_local_rollback,
     detect_rollback,
     has_majority_without_member,
+    peers_seem_to_have_quorum,
     rollback_requiring_stop,
-    seems_quorate_while_stopped,
 )
 from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.model.quorum.member_log import RaftLogPosition
@@ -76,7 +76,7 @@ class RollbackGuard:
         """Why the member cannot start with its files. Empty if no damage is known."""
         self._is_ahead = is_ahead
         self._is_listed = is_listed
-        self._blocked_file = blocked_member_file(data_dir)
+        self._blocked_file = member_block_marker_path(data_dir)
         self._own: RaftLogPosition | None = None
         self._last_progress: RaftLogPosition | None = None
         self._had_leader = False
@@ -186,7 +186,7 @@ class RollbackGuard:
         A comparison needs the other members to have quorum. If their quorum is only likely, compare just once.
         """
         return has_majority_without_member(heard, self._total_votes()) or (
-            not self._compared and seems_quorate_while_stopped(heard, self._total_votes())
+            not self._compared and peers_seem_to_have_quorum(heard, self._total_votes())
         )
 
     async def _compare(self) -> None:
@@ -333,7 +333,7 @@ class RollbackGuard:
             log.warning("database member", detail=f"{self._blocked_file} cannot be written: {problem}")
 
 
-def blocked_member_file(data_dir: Path) -> Path:
+def member_block_marker_path(data_dir: Path) -> Path:
     """Return the path of the marker file that blocks the etcd member from starting and holds the reason."""
     return data_dir.with_name(f"{data_dir.name}.kept-down")
 

@@ -65,7 +65,7 @@ async def fetch_members(
             return ()
 
 
-def peer_list(members: Iterable[Member]) -> PeerList:
+def initial_cluster_peers(members: Iterable[Member]) -> PeerList:
     """Return etcd's `--initial-cluster` list for a new member, as (name, peer address) pairs.
 
     etcd lists a member that has never started without a name. Such a member gets the name `QUORUM_MEMBER_NAME`.
@@ -73,7 +73,7 @@ def peer_list(members: Iterable[Member]) -> PeerList:
     return tuple((m.name or QUORUM_MEMBER_NAME, m.peerURLs[0].removeprefix("https://")) for m in members)
 
 
-def temporary_member_certificate(
+def issue_temporary_member_cert(
     file_paths: FilePaths, own: NodeSpec, replaced_nodes: Iterable[NodeSpec], directory: Path
 ) -> MemberTls:
     """Issue one TLS certificate for this node's etcd member and for the temporary members that replace lost ones.

@@ -16,7 +16,7 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.quorum import votes
 from quorate.core.quorum.light_witness_view import is_evicted_and_down, must_remove_etcd_member, should_give_up_vote
 from quorate.core.quorum.quorum_health import forced_out_voters, storage_vote_obstacle
-from quorate.core.quorum.vote_of_stopping_node import is_giving_up_vote
+from quorate.core.quorum.vote_of_stopping_node import should_drop_vote_on_stop
 from quorate.core.quorum.votes import NodeVote, StoreMember, VoteState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -222,7 +222,7 @@ class VoterTask:
 def _nodes_losing_vote(view: ClusterView) -> set[int]:
     if view.quorum_spec.model == "light_witness":
         return {node for node in view.nodes if should_give_up_vote(view, node)}
-    return {node for node in view.nodes if must_remove_etcd_member(view, node) or is_giving_up_vote(view, node)}
+    return {node for node in view.nodes if must_remove_etcd_member(view, node) or should_drop_vote_on_stop(view, node)}
 
 
 def _witness_url(spec: QuorumSpec) -> str:

@@ -18,10 +18,10 @@ from quorate.core.quorum.light_witness import (
     ReplaceWitnessRecord,
     TieBreakInputs,
     WitnessWait,
-    light_witness_step,
     may_remove_other_vote,
+    next_tie_break_step,
 )
-from quorate.core.quorum.light_witness_view import desired_record_holder, has_tie_break_priority, is_witness_unused
+from quorate.core.quorum.light_witness_view import desired_witness_holder, has_tie_break_priority, is_witness_unused
 from quorate.model import keys
 from quorate.model.base import CorruptData, encode
 from quorate.model.cluster.nodes import NodeSpec
@@ -51,7 +51,7 @@ LEADERLESS_TIMEOUT_S: Final = 15.0
 """Seconds without an etcd leader after which this node may continue alone, although it still hears the other node.
 
 In that case the other node's etcd member has failed, but not the node itself."""
-ELECTION_TIMEOUT_S: Final = 60.0
+ETCD_LEADER_WAIT_TIMEOUT_S: Final = 60.0
 
 RETRYABLE_ERRORS: Final = (
     EtcdError,
@@ -214,7 +214,7 @@ class LightWitnessTask:
             and holder in {self._context.node, WITNESS_ALLOWS_NO_NODE}
         )
         await self._members.write_barrier(pair, self._build_status(f"{pair.ids[0]:x}"), needed=needed)
-        step = light_witness_step(
+        step = next_tie_break_step(
             witness_inputs,
             ArbitrationDelays(self._context.timings.suspicion_s, WITNESS_CLAIM_HEAD_START_S),
             access.won_record,
@@ -245,7 +245,7 @@ class LightWitnessTask:
     async def _check_temporary_member(self, pair: MemberPair, now: float) -> None:
         access, temporary_member = self._access, self._temporary_member
         named = access.record is None or not access.reached or access.record.holder == self._context.node
-        too_long = now > temporary_member.since + ELECTION_TIMEOUT_S and not pair.has_leader
+        too_long = now > temporary_member.since + ETCD_LEADER_WAIT_TIMEOUT_S and not pair.has_leader
         if pair.other is None or pair.spec is None or not named or too_long:
             access.won_record = None
             await temporary_member.stop()
@@ -271,7 +271,7 @@ class LightWitnessTask:
             and self._context.receives_heartbeats_from(other)
             and self._members.has_applied_vote(pair),
             confirmed=self._members.is_confirmed(pair),
-            wanted=context.node if begun else desired_record_holder(context.view, context.node, other),
+            wanted=context.node if begun else desired_witness_holder(context.view, context.node, other),
             coordinates=context.leads(),
             doubt=access.in_doubt,
         )

@@ -20,7 +20,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import etcd_binary, member_name, member_settings
-from quorate.node.etcd.temporary_member import fetch_members, peer_list, temporary_member_certificate
+from quorate.node.etcd.temporary_member import fetch_members, initial_cluster_peers, issue_temporary_member_cert
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 from quorate.wire import sentinel_channel as channel
@@ -57,11 +57,11 @@ class TemporaryMemberRunner:
             return "this node's etcd member does not list both voters"
         self._stopped = False
         await in_thread(self._reset_directory)
-        tls = await in_thread(temporary_member_certificate, context.file_paths, own, (other,), self._directory / "pki")
+        tls = await in_thread(issue_temporary_member_cert, context.file_paths, own, (other,), self._directory / "pki")
         settings = member_settings(
             other,
             self._directory / member_name(other.node),
-            peer_list(members),
+            initial_cluster_peers(members),
             cluster=context.identity.cluster_id,
             timings=context.timings,
             tls=tls,

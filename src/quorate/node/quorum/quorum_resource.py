@@ -207,7 +207,7 @@ class QuorumResourceTask:
         if self._running is None:
             context.send_to_sentinel(
                 channel.RunProcess(
-                    channel.QUORUM_STORAGE_PROCESS, python_module_argv("quorate.node.quorum.storage_process")
+                    channel.STORAGE_PROCESS_NAME, python_module_argv("quorate.node.quorum.storage_process")
                 )
             )
             self._running = start_task(context.supervisor.run("quorum link", self.connection.run), "quorum link")
@@ -232,7 +232,7 @@ class QuorumResourceTask:
         if self.storage_status.controls_storage:
             return
         context = self._context
-        context.send_to_sentinel(channel.EndProcess(channel.QUORUM_STORAGE_PROCESS))
+        context.send_to_sentinel(channel.EndProcess(channel.STORAGE_PROCESS_NAME))
         if self._running is not None:
             self._running.cancel()
             self._running = None

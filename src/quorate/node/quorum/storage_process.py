@@ -59,7 +59,7 @@ POSITION_SAVE_INTERVAL_S: Final = 5.0
 
 Rolled-back storage is detected even if the saved position is a few seconds old."""
 MEMBER_STOP_TIMEOUT_S: Final = 3.0
-ERRORS_CLEARED_ONCE_CLAIMED: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
+ERROR_CODES_CLEARED_BY_CLAIM: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
 
 
 class QuorumEtcdProcess:
@@ -270,7 +270,7 @@ class QuorumStorageProcess:
             self._record_progress(claim.progress)
         storage_status = self._server.storage_status
         self._update_status(reached=True, holder=claim.node if claim is not None and not seen.yielded else 0)
-        over = storage_status.code in ERRORS_CLEARED_ONCE_CLAIMED and claim is not None
+        over = storage_status.code in ERROR_CODES_CLEARED_BY_CLAIM and claim is not None
         if over or storage_status.code == "quorum_storage_lost":
             self._update_status(code="", problem="", remedy="")
 

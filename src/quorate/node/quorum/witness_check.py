@@ -22,7 +22,7 @@ from quorate.runtime.threads import in_thread
 from quorate.wire.quorum_channel import StorageProcessStatus
 
 CHECK_INTERVAL_S: Final = 1.0
-MAX_MISSED_RESPONSES: Final = 2
+MAX_MISSED_WITNESS_PROBES: Final = 2
 
 
 class WitnessHostMonitor:
@@ -62,7 +62,7 @@ class WitnessHostMonitor:
         except PeerUnreachable as problem:
             await self.aclose()  # the keys may have been replaced, so read them again at the next attempt
             self._missed += 1
-            if self._missed >= MAX_MISSED_RESPONSES:
+            if self._missed >= MAX_MISSED_WITNESS_PROBES:
                 remedy = "check that quorate witness serve runs on the witness host, and that this node can reach it"
                 self.storage_status = StorageProcessStatus(
                     reached=False, code="witness_unreachable", problem=str(problem), remedy=remedy

@@ -21,11 +21,11 @@ from typing import Final
 from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
 from quorate.adapters.kernel.static_routes import MAX_ROUTES, StaticRoute, list_static_routes, restore_routes
 from quorate.adapters.process import syscalls
-from quorate.adapters.process.proc import children_of, process_state
+from quorate.adapters.process.proc import list_child_pids, process_state
 from quorate.core.authority.lease import FreezeGroups
 from quorate.core.authority.messages import GroupLimit
 from quorate.files import cgroups
-from quorate.files.unit_permissions import allow_start, forbid_start, permission_path
+from quorate.files.unit_permissions import allow_start, forbid_start, start_permission_path
 from quorate.node.hardening import log
 from quorate.node.sentinel.handles import HandleRegistry, close_and_reap, sort_for_termination
 from quorate.runtime.clock import boot_time_s
@@ -36,7 +36,7 @@ FREEZE_LOG_PREFIX: Final = "the lease expired; frozen groups"
 CHECK_INTERVAL_S: Final = 0.01
 """Seconds between checks that everything is frozen or dead."""
 ESCAPED_PROCESS_SCAN_INTERVAL_S: Final = 1.0
-MAX_IPS_REMOVED_UNBLOCKED: Final = 50
+NFT_BLOCK_THRESHOLD_IPS: Final = 50
 """Up to this many addresses, removing them is faster than having the address guard block them."""
 
 _PROGRAMS: Final = (ProcessHandle, CgroupHandle, UnitHandle)
@@ -108,7 +108,7 @@ class Freezer:
             if routes is None:
                 log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are killed")
                 self._exclude_groups_of(addresses)
-            if len(addresses) <= MAX_IPS_REMOVED_UNBLOCKED or not block_addresses():
+            if len(addresses) <= NFT_BLOCK_THRESHOLD_IPS or not block_addresses():
                 self._remove_addresses()
         self._remove_addresses()
         left = set(list_static_routes() or ()) if routes else set()
@@ -140,7 +140,7 @@ class Freezer:
         if self._is_settled:
             if now >= self._search_at:
                 self._search_at = now + ESCAPED_PROCESS_SCAN_INTERVAL_S
-                self._require_nothing_outside(set(cgroups.processes_in(self._group)))
+                self._require_nothing_outside(set(cgroups.cgroup_pids(self._group)))
             return
         self._terminate_unless_frozen(
             [held for held, descriptor in list(self._terminating.items()) if self._is_due(held, descriptor)]
@@ -155,7 +155,7 @@ class Freezer:
             self._on_settled(frozenset(self._frozen_groups))
 
     def _freeze_or_kill_programs(self) -> None:
-        inside = set(cgroups.processes_in(self._group))
+        inside = set(cgroups.cgroup_pids(self._group))
         self._require_nothing_outside(inside)
         self._exclude_groups_of([held for held in self._frozen_handles() if not self._freeze(held, inside)])
         self._terminate_unless_frozen([held for held in self._handles.held if isinstance(held, _PROGRAMS)])
@@ -174,7 +174,7 @@ class Freezer:
             case CgroupHandle(folder=directory):
                 return Path(directory).is_relative_to(self._group)
             case UnitHandle(unit=unit, may_freeze=True):
-                if permission_path(unit).exists():
+                if start_permission_path(unit).exists():
                     self._forbidden.add(held)
                     forbid_start(unit)
                 self._frozen_units.add(held)
@@ -184,7 +184,7 @@ class Freezer:
 
     def _require_nothing_outside(self, inside: set[int]) -> None:
         """Raise FreezeFailed if a frozen process has a child in another cgroup, for example after `su`."""
-        if left := next(filter(self._runs_outside, children_of(inside)), None):
+        if left := next(filter(self._runs_outside, list_child_pids(inside)), None):
             raise FreezeFailed(f"process {left} has left the cgroup of its resource")
 
     def _runs_outside(self, pid: int) -> bool:
@@ -252,7 +252,7 @@ class Freezer:
     def kill_all(self) -> None:
         """Kill all processes in the resources' cgroup if it is frozen. The caller cleans up units and addresses."""
         if not cgroups.is_thawed(self._group) or self.is_frozen:
-            cgroups.kill_processes_in(self._group)
+            cgroups.kill_cgroup_processes(self._group)
             cgroups.set_frozen(self._group, frozen=False)  # a killed process runs no more user code
         self._forget()
 

@@ -21,7 +21,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.file_systems import clear_shutdown_markers, force_release, force_release_network_fs
+from quorate.adapters.file_systems import clear_shutdown_markers, fork_device_release, fork_network_fs_release
 from quorate.adapters.kernel.interfaces import delete_address
 from quorate.adapters.process import syscalls as kernel
 from quorate.adapters.process.proc import start_time_ticks
@@ -218,9 +218,9 @@ def terminate_handle(handle: Handle) -> int:
         case UnitHandle():
             return _terminate_unit(handle)
         case FileSystemHandle():
-            return force_release(handle.device, handle.number)
+            return fork_device_release(handle.device, handle.number)
         case NetworkFileSystemHandle():
-            return force_release_network_fs(handle.source)
+            return fork_network_fs_release(handle.source)
         case ReplicatedDiskHandle():
             return fork_drbd_takedown(handle.minor)
         case OtherHandle():

@@ -223,7 +223,7 @@ class HeartbeatSockets:
             datagram = bytes(memoryview(self._buffer)[:size])
             frame = self._authenticate(datagram)
             if frame is None:
-                if reply := probe_permit.probe_reply(datagram, self._keys):
+                if reply := probe_permit.build_probe_reply(datagram, self._keys):
                     with contextlib.suppress(OSError):
                         sock.sendto(reply, source)
                 continue

@@ -33,7 +33,7 @@ RESUME_OPTION: Final = "--continue"
 DRY_RUN_OPTION: Final = "--try"
 """The option for a dry run that only reads the running sentinel's state."""
 READY_MESSAGE: Final = b"ready"
-DONE_MESSAGE: Final = b"done"
+HAND_OVER_DONE_MESSAGE: Final = b"done"
 
 
 class SentinelReexec:
@@ -139,7 +139,7 @@ class SentinelReexec:
         numbers = {descriptor: at for at, descriptor in enumerate(state.descriptors()[: hand_over.MAX_PASSED_SOCKETS])}
         try:
             self._write(hand_over.remap_descriptors(state, numbers, request, os.getpid()))
-            socket.send_fds(next_program, [DONE_MESSAGE], list(numbers))
+            socket.send_fds(next_program, [HAND_OVER_DONE_MESSAGE], list(numbers))
         except OSError as problem:
             log(f"the next program of the sentinel does not take over: {problem}")
             os._exit(1)
@@ -165,8 +165,8 @@ def take_over(file_paths: FilePaths, descriptor: int) -> HandOverState:
     """
     with socket.socket(fileno=descriptor) as stand_in:
         stand_in.sendall(READY_MESSAGE)
-        reply, sockets, _, _ = socket.recv_fds(stand_in, len(DONE_MESSAGE), hand_over.MAX_PASSED_SOCKETS)
-    if reply != DONE_MESSAGE:
+        reply, sockets, _, _ = socket.recv_fds(stand_in, len(HAND_OVER_DONE_MESSAGE), hand_over.MAX_PASSED_SOCKETS)
+    if reply != HAND_OVER_DONE_MESSAGE:
         raise InvalidHandOverState("the previous program has exited")
     for one in sockets:
         os.set_inheritable(one, False)

@@ -26,8 +26,8 @@ from quorate.node.sentinel.hang_detector import HangDetector
 from quorate.node.sentinel.node_cgroups import CgroupsUnavailable, create_node_cgroups
 from quorate.node.sentinel.privileges import PrivilegeDropper
 from quorate.node.sentinel.processes import (
+    CHILD_HANG_TIMEOUT_S,
     DAEMON_PROCESS_NAME,
-    HANG_TIMEOUT_S,
     HOST_PROCESS_PREFIX,
     ChildProcess,
     ChildProcessTable,
@@ -146,7 +146,9 @@ class ProcessSupervisor:
     def kill_hanging(self, now: float) -> None:
         """Kill the processes that are stopped by SIGSTOP, or that ignore a request to exit."""
         for name in self.children.find_hung(now):
-            log(f"process {name} was suspended, or did not exit on request, for {HANG_TIMEOUT_S:.0f} s; it is killed")
+            log(
+                f"process {name} was suspended, or did not exit on request, for {CHILD_HANG_TIMEOUT_S:.0f} s; it is killed"
+            )
             self.children.kill(name)
 
     def report(self) -> None:

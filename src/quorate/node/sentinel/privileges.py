@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from quorate.adapters.process import capabilities, syscalls
-from quorate.files.mounts import mounts_are_shared
-from quorate.node.config.console_user import console_ids
+from quorate.files.mounts import is_root_mount_shared
+from quorate.node.config.console_user import console_uid_and_gid
 from quorate.node.hardening import log
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ class PrivilegeDropper:
         refused: list[str] = []
         if child.name in self._data:
             with _collect_refusals(refused, "it can see all files"):
-                if not mounts_are_shared():
+                if not is_root_mount_shared():
                     raise OSError("mounts are private on this machine")
                 self._enter_sandbox((self._keys,), self._data[child.name], _paths_in(child.argv))
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
@@ -70,7 +70,7 @@ class PrivilegeDropper:
 
     def _confine_console(self) -> None:
         """Limit the web console's memory and drop root. Raises OSError on failure, so it never runs unconfined."""
-        user_id, group_id = console_ids()
+        user_id, group_id = console_uid_and_gid()
         limit = min(
             one for one in (CONSOLE_MEMORY_LIMIT_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0
         )

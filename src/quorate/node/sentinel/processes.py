@@ -43,7 +43,7 @@ BACKOFF_RESET_AFTER_S: Final = 10.0
 
 BLOCKED_START_POLL_INTERVAL_S: Final = 0.02
 START_RETRY_INTERVAL_S: Final = 0.5
-HANG_TIMEOUT_S: Final = 10.0
+CHILD_HANG_TIMEOUT_S: Final = 10.0
 """Seconds after which a process is killed if it is stopped by SIGSTOP or ignores a request to exit.
 
 A resource type's code can make its host ignore signals."""
@@ -222,13 +222,13 @@ class ChildProcessTable:
     def find_hung(self, now: float) -> list[str]:
         """Return the children that have been suspended (SIGSTOP), or have ignored a request to exit, for too long.
 
-        The limit is `HANG_TIMEOUT_S`, counted from the first call that found the child in that state.
+        The limit is `CHILD_HANG_TIMEOUT_S`, counted from the first call that found the child in that state.
         """
         still = [
             item for item in self.running().items() if self.table[item[0]].stopping or process_state(item[1]) == "T"
         ]
         self._hanging_since = {item: self._hanging_since.get(item, now) for item in still}
-        return [name for (name, _), since in self._hanging_since.items() if now - since >= HANG_TIMEOUT_S]
+        return [name for (name, _), since in self._hanging_since.items() if now - since >= CHILD_HANG_TIMEOUT_S]
 
     def _start(self, child: ChildProcess, now: float) -> None:
         path = self._log / f"{child.name}.log"

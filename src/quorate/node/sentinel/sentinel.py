@@ -68,7 +68,7 @@ CHECK_INTERVAL_S: Final = 0.04
 """
 IDLE_CHECK_INTERVAL_S: Final = 0.5
 """Seconds between two checks while no path is about to be lost, or has just returned."""
-STALL_THRESHOLD_S: Final = 0.3
+EVENT_LOOP_STALL_THRESHOLD_S: Final = 0.3
 BIND_RETRY_INTERVAL_S: Final = 2.0
 BIND_CHECK_INTERVAL_S: Final = 10.0
 """Seconds between checks for addresses while every address has its socket and every path works.
@@ -263,7 +263,7 @@ class Sentinel:
             callback()
         now = boot_time_s()
         if (
-            now - max(self._stepped_at, wake_at) > STALL_THRESHOLD_S
+            now - max(self._stepped_at, wake_at) > EVENT_LOOP_STALL_THRESHOLD_S
         ):  # the machine can also stall while the sentinel works
             self._processes.hang_detector.on_stall(now)
             self.loop.exchange.paths.record_stall(now)

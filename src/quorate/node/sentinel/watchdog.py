@@ -19,7 +19,7 @@ from typing import Final
 from quorate.adapters.kernel.watchdog import Watchdog, WatchdogUnusable, open_watchdog
 from quorate.node.hardening import log
 
-FEEDS_PER_TIMEOUT: Final = 10
+WATCHDOG_FEEDS_PER_TIMEOUT: Final = 10
 
 
 class WatchdogFeeder:
@@ -81,7 +81,7 @@ class WatchdogFeeder:
     def step(self, *, safe: bool) -> None:
         """Feed the watchdog if it is due, but only if `safe`: the lease is valid, or no resource runs."""
         now = self._now()
-        if self._device is None or not safe or now - self._fed_at < self.armed_s / FEEDS_PER_TIMEOUT:
+        if self._device is None or not safe or now - self._fed_at < self.armed_s / WATCHDOG_FEEDS_PER_TIMEOUT:
             return
         try:
             self._device.signal()

@@ -31,7 +31,7 @@ from quorate.adapters.etcd.store import EtcdStore
 from quorate.adapters.kernel.routes import RouteManager
 from quorate.core.authority.forced_epoch import forced_epoch
 from quorate.core.authority.timings import PROFILES
-from quorate.core.membership.quarantine import failures_of
+from quorate.core.membership.quarantine import node_failure_history
 from quorate.core.view.cluster_view import ClusterView
 from quorate.files.paths import fsync_directory
 from quorate.model import keys
@@ -48,8 +48,13 @@ from quorate.node.config.settings import load
 from quorate.node.context import key_prefix
 from quorate.node.etcd.member import archive_directory, etcd_binary, learner_marker_path, member_name, member_settings
 from quorate.node.etcd.release_check import check_etcd_of_node, read_binary_version
-from quorate.node.etcd.rollback_guard import blocked_member_file
-from quorate.node.etcd.temporary_member import PeerList, fetch_members, peer_list, temporary_member_certificate
+from quorate.node.etcd.rollback_guard import member_block_marker_path
+from quorate.node.etcd.temporary_member import (
+    PeerList,
+    fetch_members,
+    initial_cluster_peers,
+    issue_temporary_member_cert,
+)
 from quorate.node.quorum.light_witness_config import light_witness_kind, open_witness
 from quorate.node.quorum.light_witness_state import LightWitnessStateFile
 from quorate.node.setup.force_quorum_plan import ForceQuorumPlan
@@ -110,7 +115,7 @@ def _prepare_start(file_paths: FilePaths, plan: ForceQuorumPlan, view: ClusterVi
     """Make the daemon connect only to the local etcd member on its next start: a lost voter could serve stale data."""
     data_dir = file_paths.store / member_name(plan.local_node.node)
     for stale_file in (
-        blocked_member_file(data_dir),
+        member_block_marker_path(data_dir),
         learner_marker_path(data_dir),
         file_paths.seen_logs,
         file_paths.read_position,
@@ -204,7 +209,7 @@ async def _run_members(
     peers: PeerList = (
         (member_name(plan.local_node.node), f"{plan.local_node.fabric_address}:{plan.local_node.peer_port}"),
     )
-    tls = temporary_member_certificate(file_paths, plan.local_node, plan.replaced_nodes, directory / "pki")
+    tls = issue_temporary_member_cert(file_paths, plan.local_node, plan.replaced_nodes, directory / "pki")
     jobs = [(plan.local_node, file_paths.store / member_name(plan.local_node.node))]
     jobs += [(spec, directory / member_name(spec.node)) for spec in plan.replaced_nodes]
     async with contextlib.aclosing(_MemberProcesses()) as running:
@@ -234,7 +239,7 @@ async def _run_new_member(
         ((data_dir.name, f"{own.fabric_address}:{own.peer_port}"),),
         cluster=secrets.token_hex(8),  # with another cluster ID, etcd rejects all previous members
         timings=PROFILES[plan.saved_cluster.cluster.profile],
-        tls=temporary_member_certificate(file_paths, own, (), directory / "pki"),
+        tls=issue_temporary_member_cert(file_paths, own, (), directory / "pki"),
         new=True,
     )
     try:
@@ -271,7 +276,7 @@ async def _listed_members(file_paths: FilePaths, plan: ForceQuorumPlan) -> PeerL
         raise Refused(
             [error("voters_not_reported", node=plan.local_node.name, limit_s=f"{LEADER_ELECTION_TIMEOUT_S:g}")]
         )
-    return peer_list(found)
+    return initial_cluster_peers(found)
 
 
 async def _wait_for_leader(etcd_client: EtcdClient, running: _MemberProcesses) -> None:
@@ -341,7 +346,7 @@ async def _record_result(etcd_client: EtcdClient, plan: ForceQuorumPlan, *, auth
                     at_s=at_s,
                 )
                 # It may have stopped cleanly after this data was written, so this does not count as a node failure.
-                counted = replace(failures_of(view, node), last_counted=record.incarnation)
+                counted = replace(node_failure_history(view, node), last_counted=record.incarnation)
                 writes += [
                     Put(keys.member_key(node), encode(down)),
                     Put(f"{keys.NODE_FAILURES}{node}", encode(counted)),

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from quorate.adapters.etcd.data_file import UnreadableDataFile, data_file_path, has_mismatched_wal, read_applied_index
 from quorate.control.execution.names import unknown_name_error
-from quorate.core.quorum.votes import majority_of
+from quorate.core.quorum.votes import majority_size
 from quorate.model.base import LocalValue
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
@@ -19,7 +19,7 @@ from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
 from quorate.node.config.identity import Identity, SavedCluster, load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import archived_etcd_data_dirs, learner_marker_path, member_name
-from quorate.node.etcd.rollback_guard import blocked_member_file
+from quorate.node.etcd.rollback_guard import member_block_marker_path
 from quorate.node.hardening import acquire_process_lock
 
 
@@ -45,7 +45,7 @@ class ForceQuorumPlan(LocalValue):
     def replaced_nodes(self) -> tuple[NodeSpec, ...]:
         """The lost nodes that temporary etcd members impersonate, so that the local member can reach a majority."""
         voters = 1 + len(self.lost) + int(self.quorum_lost)
-        return self.lost[: majority_of(voters) - 1]
+        return self.lost[: majority_size(voters) - 1]
 
     @property
     def lost_names(self) -> tuple[str, ...]:
@@ -78,7 +78,7 @@ def build_force_quorum_plan(file_paths: FilePaths, without: tuple[str, ...]) -> 
     lost, quorum_lost, named = _lost_voters(saved_cluster, identity, without)
     problems += named
     light = saved_cluster.quorum.kind in LIGHT_WITNESS_STORAGE_KINDS
-    if not (lost or quorum_lost or seed or light or blocked_member_file(data).exists()):
+    if not (lost or quorum_lost or seed or light or member_block_marker_path(data).exists()):
         problems.append(error("nothing_to_force", node=identity.name))
     if problems or own is None:
         raise Refused(problems)
@@ -96,7 +96,7 @@ def build_force_quorum_plan(file_paths: FilePaths, without: tuple[str, ...]) -> 
         seed=seed,
         data_at_s=data_at_s,
     )
-    if seed is None and len(plan.replaced_nodes) < majority_of(1 + len(lost) + int(quorum_lost)) - 1:
+    if seed is None and len(plan.replaced_nodes) < majority_size(1 + len(lost) + int(quorum_lost)) - 1:
         raise Refused([error("only_quorum_resource_left")])
     return plan
 

@@ -34,7 +34,7 @@ PORT_SETTING_KEYS: Final = {
 }
 
 
-FILES_MOVED_BEFORE_IDENTITY: Final = ("pki", "replica.json")
+FILES_INSTALLED_FIRST: Final = ("pki", "replica.json")
 
 MOVE_STARTED_MARKER_FILE: Final = "moving"
 """A marker file in the staging directory: the state directory may contain files of an interrupted install."""
@@ -148,7 +148,7 @@ def install_node(file_paths: FilePaths, installation: NodeInstallation) -> None:
         with _settings_written(file_paths, installation.ports):
             (staging / MOVE_STARTED_MARKER_FILE).touch()
             fsync_directory(staging)
-            for name in FILES_MOVED_BEFORE_IDENTITY:
+            for name in FILES_INSTALLED_FIRST:
                 (staging / name).rename(file_paths.state / name)
             fsync_directory(file_paths.state)
             _move_identity(staging / file_paths.identity.name, file_paths)
@@ -182,7 +182,7 @@ def partial_install_files(file_paths: FilePaths) -> tuple[Path, ...]:
     if file_paths.identity.exists() or not staging.exists():
         return ()
     moved = (
-        tuple(file_paths.state / name for name in FILES_MOVED_BEFORE_IDENTITY)
+        tuple(file_paths.state / name for name in FILES_INSTALLED_FIRST)
         if (staging / MOVE_STARTED_MARKER_FILE).exists()
         else ()
     )

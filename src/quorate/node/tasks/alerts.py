@@ -40,7 +40,7 @@ IDLE_POLL_INTERVAL_S: Final = 30.0
 """Seconds between problem scans while the store is unchanged. Some problems arise just as time passes."""
 MAX_DUTY_CYCLE: Final = 0.02
 """The maximum fraction of time spent scanning for problems. No pause is longer than `IDLE_POLL_INTERVAL_S`."""
-CACHE_UPDATE_DELAY_S: Final = 0.3
+ALERT_SEND_DELAY_S: Final = 0.3
 
 _Message = tuple[Alert, AlertReceiver, NotificationPhase]
 
@@ -94,7 +94,7 @@ class AlertTask:
                     continue
                 try:
                     if await self.update_alerts(asyncio.get_running_loop().time()):
-                        await asyncio.sleep(CACHE_UPDATE_DELAY_S)
+                        await asyncio.sleep(ALERT_SEND_DELAY_S)
                     self.send_due(deliveries)
                     await self.record_results()
                 except StoreError as problem:

@@ -12,11 +12,11 @@ from functools import partial
 from typing import Final
 
 from quorate.control.local_time import load_time_zone, month_and_end_time
-from quorate.core.incidents.availability import LIVENESS_RECORD_INTERVAL_S, availability_updates, record_quorum_loss
+from quorate.core.incidents.availability import COORDINATOR_LIVENESS_PERIOD_S, availability_updates, record_quorum_loss
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
-from quorate.model.monitoring.availability import CoordinatorActivity, GroupAvailability
+from quorate.model.monitoring.availability import CoordinatorLastActive, GroupAvailability
 from quorate.model.records import Delete, KeyUnchanged, Put, Write
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -36,7 +36,7 @@ class AvailabilityTask:
         self._cached: dict[str, GroupAvailability] = {}
         self._cached_epoch = 0
         """The epoch of the coordinator for which `_cached` is valid; 0 if the records must be read again."""
-        self._last = CoordinatorActivity(at_s=0.0)
+        self._last = CoordinatorLastActive(at_s=0.0)
 
     def on_change(self, changed: Collection[str] | None) -> None:
         """Update the tracked group outages after a cache update. `changed` is None if any key may have changed."""
@@ -66,8 +66,8 @@ class AvailabilityTask:
         made = availability_updates(self._view, self.recorder, self._cached, wall_s, month_of)
         writes = list[Write]()
         stopping = all(self._view.node_intent(node).stopping for node in self._view.authority.up())
-        if made or stopping != self._last.stopping or not 0 <= wall_s - self._last.at_s < LIVENESS_RECORD_INTERVAL_S:
-            self._last = CoordinatorActivity(at_s=wall_s, stopping=stopping)
+        if made or stopping != self._last.stopping or not 0 <= wall_s - self._last.at_s < COORDINATOR_LIVENESS_PERIOD_S:
+            self._last = CoordinatorLastActive(at_s=wall_s, stopping=stopping)
             writes.append(Put(keys.COORDINATOR_ACTIVITY, encode(self._last)))
         for group, record in made.items():
             key = keys.AVAILABILITY + group
@@ -89,7 +89,7 @@ class AvailabilityTask:
         for item in snapshot.items:
             try:
                 if item.key == keys.COORDINATOR_ACTIVITY:
-                    last = decode(item.value, CoordinatorActivity, item.key)
+                    last = decode(item.value, CoordinatorLastActive, item.key)
                 else:
                     group = item.key.removeprefix(keys.AVAILABILITY)
                     self._cached[group] = decode(item.value, GroupAvailability, item.key)

@@ -18,7 +18,7 @@ from quorate.model.text.amounts import format_amount, format_size
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.process_setup import minimal_environment
-from quorate.runtime.service_checks import failure_reason, probe_http, probe_tcp
+from quorate.runtime.service_checks import describe_probe_error, probe_http, probe_tcp
 from quorate.runtime.tasks import start_task
 
 MAX_ERROR_TEXT_LENGTH: Final = 300
@@ -54,7 +54,7 @@ class CheckProber:
         except (TimeoutError, DiskNotResponding):
             return f"no response within {format_amount(self._spec.timeout_ms, 'ms')}"
         except Exception as cause:  # noqa: BLE001 - otherwise the last result would stay for ever
-            return failure_reason(cause)
+            return describe_probe_error(cause)
 
     async def _try(self, text: str) -> str:
         match target := parse_target(text):

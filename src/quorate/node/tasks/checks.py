@@ -18,7 +18,7 @@ from quorate.node.tasks.check_targets import CheckProber
 from quorate.node.tasks.reports import StoreChangeWaiter
 from quorate.ports.store import StoreError
 
-CLEANUP_INTERVAL_S: Final = 60.0
+CONFIG_RECHECK_INTERVAL_S: Final = 60.0
 
 
 class NodeCheckTask:
@@ -26,7 +26,7 @@ class NodeCheckTask:
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self._wake = StoreChangeWaiter((keys.SPEC_CHECK, keys.MEMBER), CLEANUP_INTERVAL_S)
+        self._wake = StoreChangeWaiter((keys.SPEC_CHECK, keys.MEMBER), CONFIG_RECHECK_INTERVAL_S)
         self._evaluators: dict[CheckEvaluator, asyncio.Event] = {}
         """The evaluators of the running checks, each with an event that triggers an early run."""
 

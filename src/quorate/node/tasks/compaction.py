@@ -29,7 +29,7 @@ CHECK_INTERVAL_S: Final = 60.0
 HISTORY_RETENTION_S: Final = 600.0
 DEFRAG_THRESHOLD_BYTES: Final = 64 * 1024**2
 DEFRAG_EVERY_N_CHECKS: Final = 64
-NOSPACE_CLEAR_QUOTA_FRACTION: Final = 0.9
+NOSPACE_ALARM_CLEAR_RATIO: Final = 0.9
 
 
 class RevisionHistory:
@@ -157,6 +157,6 @@ class CompactionTask:
 
     async def _has_space(self) -> bool:
         for endpoint in self._etcd_client.endpoints_by_preference():
-            if (await self._etcd_client.status(endpoint)).dbSize > NOSPACE_CLEAR_QUOTA_FRACTION * self._quota_bytes:
+            if (await self._etcd_client.status(endpoint)).dbSize > NOSPACE_ALARM_CLEAR_RATIO * self._quota_bytes:
                 return False
         return True

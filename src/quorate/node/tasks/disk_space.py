@@ -28,7 +28,7 @@ USAGE_WARNING_CLEAR_PERCENT: Final = 88
 """The threshold below which a warning clears. The hysteresis keeps a disk at the limit from flapping."""
 SUFFICIENT_FREE_BYTES: Final = 5 << 30
 SUFFICIENT_FREE_INODES: Final = 100_000
-SUFFICIENT_FREE_DATA_BYTES: Final = 50 << 30
+DATA_DISK_ENOUGH_FREE_BYTES: Final = 50 << 30
 DISK_TIMEOUT_S: Final = 2.0
 
 
@@ -95,7 +95,7 @@ class DiskSpaceTask:
             )
             if specs := self._resources_here():
                 for directory, resource in (await in_thread(data_directories, specs, self._types())).items():
-                    found += await self._check_directories((directory,), resource, SUFFICIENT_FREE_DATA_BYTES)
+                    found += await self._check_directories((directory,), resource, DATA_DISK_ENOUGH_FREE_BYTES)
             self.full = tuple(found)
             await self._context.wait_for_next_check(CHECK_INTERVAL_S)
 

@@ -39,7 +39,7 @@ from quorate.wire.sentinel_channel import CarryOutDrill
 CHECK_INTERVAL_S: Final = 0.5
 SCHEDULE_CHECK_INTERVAL_S: Final = 60.0
 MAX_DRILL_RECORDS: Final = 100
-EXTRA_ISOLATION_TIME_S: Final = 5.0
+DRILL_ISOLATION_MARGIN_S: Final = 5.0
 
 
 class DrillTask:
@@ -84,7 +84,7 @@ class DrillTask:
         known = self._view.drills[drill.id]
         noted = Put(keys.DRILL + drill.id, encode(replace(drill, carried_out=True)))
         if (await self._context.store.commit([unchanged_guard(noted.key, known)], [noted])).succeeded:
-            duration_s = 2 * self._context.timings.takeover_bound_s + EXTRA_ISOLATION_TIME_S
+            duration_s = 2 * self._context.timings.takeover_bound_s + DRILL_ISOLATION_MARGIN_S
             self._context.send_to_sentinel(CarryOutDrill(drill.kind, drill.resource, round(1000 * duration_s)))
 
     async def _violations(self, drill: Drill, wall_s: float) -> str:

@@ -22,9 +22,9 @@ from quorate.core.fencing.targets import (
     fence_action,
     fence_attempt_transaction,
     fence_levels,
+    fence_success_transaction,
     fence_targets,
     fencing_delay_s,
-    fencing_transaction,
     matches_fence_target,
     still_needs_fencing,
 )
@@ -189,7 +189,7 @@ class FencingTask:
 
     async def _record_fenced(self, target: FenceTarget, by: str) -> None:
         """Record that the node is powered off. Retry until the write succeeds, because failovers may wait for it."""
-        while (decided := fencing_transaction(self._view, target, by, self._context.wall_time()))[1]:
+        while (decided := fence_success_transaction(self._view, target, by, self._context.wall_time()))[1]:
             try:
                 if (await self._store.commit(*decided)).succeeded:
                     return

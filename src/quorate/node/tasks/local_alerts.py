@@ -14,10 +14,10 @@ from typing import Final
 
 from quorate.adapters.encryption import Keyring
 from quorate.control.local_time import format_local_time
-from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S, STORE_OUTAGE_CODES
+from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S, STORE_OUTAGE_PROBLEM_CODES
 from quorate.core.alerts.cluster_alerts import NotificationPhase, alert_for_problem, with_delivery_result
 from quorate.core.alerts.local_alerts import (
-    BOOT_ALERT_DELAY_S,
+    ALERT_DELAY_AFTER_BOOT_S,
     LocalAlertState,
     describe_local_state,
     has_coordinator,
@@ -82,7 +82,7 @@ class LocalAlertTask:
         if self._is_stopping():
             return
         context, wall_s, was_open = self._context, self._context.wall_time_s(), self._state.is_open
-        may_send = now_s - self._started_s >= BOOT_ALERT_DELAY_S and (
+        may_send = now_s - self._started_s >= ALERT_DELAY_AFTER_BOOT_S and (
             context.leads() or is_alert_sender(context.node, context.heard(), context.view.stalled_daemons)
         )
         if trouble := self._alerting_failure():
@@ -114,12 +114,12 @@ class LocalAlertTask:
             "causes of an alert"
         ):  # the same error can have stopped the ordinary alerts
             errors = (one for one in self._causes() if one.severity is Severity.ERROR)
-            cause = min(errors, key=lambda one: one.code not in STORE_OUTAGE_CODES, default=None)
+            cause = min(errors, key=lambda one: one.code not in STORE_OUTAGE_PROBLEM_CODES, default=None)
         others = [spec for spec in context.nodes() if spec.node != context.node]
         details = (
             describe_local_state(context.view, others, context.report, now_s) if context.report is not None else []
         )
-        if cause is not None and cause.code not in STORE_OUTAGE_CODES:
+        if cause is not None and cause.code not in STORE_OUTAGE_PROBLEM_CODES:
             details.append(cause.what)
         problem = error(
             "node_cannot_report",

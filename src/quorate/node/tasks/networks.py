@@ -28,7 +28,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 
-DEBOUNCE_S: Final = 0.05
+INTERFACE_CHANGE_DEBOUNCE_S: Final = 0.05
 """The debounce delay after a change of an interface.
 
 An interface that goes down loses its addresses, and the kernel reports each one separately."""
@@ -74,7 +74,7 @@ class NetworkTask:
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(CHECK_INTERVAL_S):
                         await self._wake.wait()
-                await asyncio.sleep(DEBOUNCE_S)
+                await asyncio.sleep(INTERFACE_CHANGE_DEBOUNCE_S)
                 self._wake.clear()
                 try:
                     settled = await self._write()

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.core.eligibility.missing_types import type_report
+from quorate.core.eligibility.missing_types import resource_types_report
 from quorate.files.paths import write_file
 from quorate.model import keys
 from quorate.model.base import replace
@@ -62,7 +62,7 @@ class TypeReportTask:
             if not self._context.is_up():
                 continue  # the admission of this node wakes this task again
             used = {known.record.type for known in view.stored_resources.values()}
-            removed = type_report(view, self._context.node).received.keys() - used - registered.keys()
+            removed = resource_types_report(view, self._context.node).received.keys() - used - registered.keys()
             report = await in_thread(self._inspect_types, sorted(used | registered.keys()), removed)
             received = {name: record.version for name, record in registered.items()}
             try:

@@ -11,12 +11,12 @@ from typing import Final
 
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed
-from quorate.files.unit_permissions import install_drop_ins, permission_path
+from quorate.files.unit_permissions import install_drop_ins, start_permission_path
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.unit_analysis import UnitAnalysis
 from quorate.model.resources.units import UnitsStatus, UnitState, is_essential_unit, unit_name_of_type
-from quorate.model.resources.workload import is_desired_online
+from quorate.model.resources.workload import should_group_be_online
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.reports import StoreChangeWaiter, write_status
@@ -110,7 +110,7 @@ class UnitControlTask:
         return (
             assignment is not None
             and assignment.record.owner != self._context.node
-            and is_desired_online(view.intent(group))
+            and should_group_be_online(view.intent(group))
         )
 
     async def _report(self, status: UnitsStatus) -> bool:
@@ -122,6 +122,6 @@ class UnitControlTask:
 
 
 async def _is_running_unmanaged(unit: str, form: UnitAnalysis, *, runs: bool) -> bool:
-    if permission_path(unit).exists():
+    if start_permission_path(unit).exists():
         return False
     return runs or bool([one for one in form.members if one != unit and (await systemd.unit_status(one)).runs])

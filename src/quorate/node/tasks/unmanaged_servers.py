@@ -16,11 +16,11 @@ from quorate.core.failover.orphaned_resources import is_in_maintenance
 from quorate.core.group_run.unmanaged import (
     LeaseValidity,
     VmAction,
+    decide_vm_action,
     unmanaged_report_problems,
     unmanaged_servers_status,
-    vm_action,
 )
-from quorate.files.processes import Process, is_managed, processes_of, read_process, send_signal
+from quorate.files.processes import Process, is_managed, processes_of_users, read_process, send_signal
 from quorate.model import keys
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.problems import Problem
@@ -43,14 +43,14 @@ CHECK_INTERVAL_S: Final = 1.0
 IDLE_POLL_INTERVAL_S: Final = 60.0
 MIN_SEARCH_INTERVAL_S: Final = 0.1
 """The minimum interval between searches. Only a server found twice in a row counts, unlike a brief `postgres -V`."""
-STOP_GRACE_PERIOD_S: Final = 3.0
+SERVER_STOP_GRACE_PERIOD_S: Final = 3.0
 """Seconds before SIGKILL. Shorter than a resource's start waits for the server to exit before the group fails over."""
 POST_MAINTENANCE_GRACE_S: Final = 10.0
 """Seconds after maintenance in which a group's owner can report that its virtual machine was migrated manually."""
 STOPPED_SERVER_REPORT_TTL_S: Final = 600.0
 SEARCH_TIMEOUT_S: Final = 5.0
 """The timeout of a search. A hung search delays those for other types once, by this time."""
-JOIN_TIMEOUT_S: Final = 20.0
+CLUSTER_JOIN_GRACE_PERIOD_S: Final = 20.0
 """Seconds after startup in which the daemon stops no server based on its saved list or a missing first lease."""
 _DEFAULTS: Final = {kind.name: {one.name: one.default for one in kind.properties} for kind in (POSTGRESQL, REDIS)}
 USER_CACHE_TTL_S: Final = 60.0
@@ -158,7 +158,9 @@ class UnmanagedServerTask:
             running=running, stopped=stopped, guarded=dict(self._guarded), unchecked=unchecked
         )
         self._must_report.set()
-        return bool(new) or any(now_s < since_s + 2 * STOP_GRACE_PERIOD_S for since_s, _ in self._stopping.values())
+        return bool(new) or any(
+            now_s < since_s + 2 * SERVER_STOP_GRACE_PERIOD_S for since_s, _ in self._stopping.values()
+        )
 
     def _handle(
         self, resource: str, watch: WatchedServer, found: RunningServer, now_s: float, lease: LeaseValidity
@@ -168,7 +170,7 @@ class UnmanagedServerTask:
         if watch.key.type == VIRTUAL_MACHINE_TYPE:
             view, node, is_guarded = self._context.view, self._context.node, resource in self._guarded
             may_stop = watch.may_stop and (lease == "missing" or now_s >= self._allowed_until_s[resource])
-            action = vm_action(view, resource, node, may_stop=may_stop, lease=lease, is_guarded=is_guarded)
+            action = decide_vm_action(view, resource, node, may_stop=may_stop, lease=lease, is_guarded=is_guarded)
         is_rival = watch.matches_database(found) and not found.is_standby
         shown = UnmanagedServer(
             resource=watch.name,
@@ -187,7 +189,7 @@ class UnmanagedServerTask:
             )
             self._stopping[resource] = now_s, shown
             send_signal(found.processes[0], found.stop_signal)
-        elif action == "stop" and now_s >= self._stopping[resource][0] + STOP_GRACE_PERIOD_S:
+        elif action == "stop" and now_s >= self._stopping[resource][0] + SERVER_STOP_GRACE_PERIOD_S:
             for process in found.processes:
                 send_signal(process, signal.SIGKILL)
         return shown if action in {"report", "stop"} else None
@@ -223,7 +225,7 @@ class UnmanagedServerTask:
         if self._context.view.cluster is not None and report is not None and report.now < report.lease_until:
             self._joins_until_s = now_s
         elif self._joins_until_s is None:
-            self._joins_until_s = now_s + JOIN_TIMEOUT_S
+            self._joins_until_s = now_s + CLUSTER_JOIN_GRACE_PERIOD_S
         return now_s < self._joins_until_s
 
     def _has_lease(self) -> bool:
@@ -295,7 +297,7 @@ class _UnmanagedServerFinder:
         if names != set(self._users) or boot_time_s() >= self._users_until_s:
             self._users = {users: user_ids(users) for users in names}
             self._users_until_s = boot_time_s() + USER_CACHE_TTL_S
-        current = set(processes_of({user for ids in self._users.values() for user in ids}))
+        current = set(processes_of_users({user for ids in self._users.values() for user in ids}))
         known = {entry: one for entry, one in self._processes.items() if entry in current}
         for entry in current - known.keys():
             process = read_process(entry[0])

@@ -30,7 +30,7 @@ IDLE_TIMEOUT_S: Final = 60.0
 """The responder stops listening if the initiating machine sends nothing for this long."""
 FSYNC_TEST_WRITE_COUNT: Final = 100
 FSYNC_TEST_BLOCK_BYTES: Final = 4096
-STORAGE_TIMEOUT_S: Final = 5.0
+SHARED_STORAGE_TEST_TIMEOUT_S: Final = 5.0
 MAX_FSYNC_TEST_DURATION_S: Final = 2.0
 
 
@@ -128,7 +128,7 @@ async def storage_problems(path: str) -> tuple[Problem, ...]:
     A directory must support file locks, and a disk SCSI reservations. The check leaves nothing behind.
     """
     kind: QuorumStorageKind = "block_device" if await in_thread(Path(path).is_block_device) else "directory"
-    return await quorum_storage_problems(kind, path, timeout_s=STORAGE_TIMEOUT_S)
+    return await quorum_storage_problems(kind, path, timeout_s=SHARED_STORAGE_TEST_TIMEOUT_S)
 
 
 def _measure_fsync_latency_ms(file_paths: FilePaths) -> float:

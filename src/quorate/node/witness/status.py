@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
-from quorate.core.quorum.votes import majority_of
+from quorate.core.quorum.votes import majority_size
 from quorate.model.base import Value
 from quorate.model.problems import Refused, error
 from quorate.node.config.paths import FilePaths
@@ -67,7 +67,7 @@ async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> 
         raise Refused([error("witness_vote_unchecked", where="cluster", override="--force", cluster=name, problem=why)])
     lists = {} if state.problem else await _nodes_that_list_member(directory)
     unreachable = [node for node in state.nodes if node not in lists]
-    nodes_know = len(state.nodes) - len(unreachable) >= majority_of(len(state.nodes))
+    nodes_know = len(state.nodes) - len(unreachable) >= majority_size(len(state.nodes))
     if nodes_know:
         lists.pop("", None)  # a removed member keeps being restarted, and still lists itself
     if any(lists.values()):

@@ -32,7 +32,7 @@ from quorate.wire.lease_page import address_lifetime_s
 
 LIFETIME_RENEW_INTERVAL_S: Final = 2.0
 MIN_CACHE_TTL_S: Final = 0.2
-MAX_RELOAD_DUTY_CYCLE: Final = 0.05
+MAX_CACHE_RELOAD_TIME_RATIO: Final = 0.05
 """The maximum fraction of time spent reloading the interface cache, which is slow with hundreds of addresses."""
 
 
@@ -87,7 +87,7 @@ class AddressTable:
             with self._lock:
                 self._links, self._cached = self._routes().links(), dict.fromkeys(self._routes().addresses())
             ended_s = boot_time_s()
-            self._cached_until_s = ended_s + max(MIN_CACHE_TTL_S, (ended_s - began_s) / MAX_RELOAD_DUTY_CYCLE)
+            self._cached_until_s = ended_s + max(MIN_CACHE_TTL_S, (ended_s - began_s) / MAX_CACHE_RELOAD_TIME_RATIO)
 
     def is_present(self, address: InterfaceAddress) -> bool:
         """Return True if this node has the address on this interface."""

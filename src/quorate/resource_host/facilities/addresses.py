@@ -34,7 +34,7 @@ from quorate.wire.handles import AddressHandle
 
 ANNOUNCE_INTERVAL_S: Final = 60.0
 """The interval between gratuitous ARP/NDP announcements. A neighbor may have silently learned a wrong MAC address."""
-RESTORE_DELAY_S: Final = 0.1
+ADDRESS_RESTORE_DELAY_S: Final = 0.1
 """The delay before each attempt to re-add an address. It lets a network manager finish its own changes."""
 
 
@@ -205,7 +205,7 @@ class VirtualIpManager(Addresses):
         clock = asyncio.get_running_loop()
         began_s = clock.time()
         while True:
-            await asyncio.sleep(RESTORE_DELAY_S)
+            await asyncio.sleep(ADDRESS_RESTORE_DELAY_S)
             problem = await self._add_again(address, watch)
             if not problem or (
                 clock.time() - began_s >= watch.wait_s and not self._outages.may_have_affected(boot_time_s())

@@ -17,8 +17,8 @@ from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_supervised, start_task
 
-MAX_POLL_INTERVAL_S: Final = 5.0
-READ_TIMEOUT_S: Final = 7 * 86_400.0
+MAX_DISK_POLL_INTERVAL_S: Final = 5.0
+TEST_READ_TIMEOUT_S: Final = 7 * 86_400.0
 """Effectively infinite: a process that is blocked on a disk cannot be killed anyway."""
 _WRITES_DONE: Final = (4, 11, 15)
 """The fields for completed writes, discards and flushes in a device's `stat` file (the kernel's block/stat.rst)."""
@@ -39,7 +39,7 @@ class DiskMonitor:
         await asyncio.wait({self._task})
 
     async def _run(self) -> None:
-        interval_s, waited_s, previous = min(MAX_POLL_INTERVAL_S, self._timeout_s / 4), 0.0, None
+        interval_s, waited_s, previous = min(MAX_DISK_POLL_INTERVAL_S, self._timeout_s / 4), 0.0, None
         read = start_task(self._read(), f"read {self._path}")
         try:
             while True:
@@ -66,7 +66,7 @@ class DiskMonitor:
         """Read one block with O_DIRECT. I/O errors are ignored, because only a hang matters here."""
         argv = ("dd", f"if={self._path}", "of=/dev/null", "iflag=direct", "bs=4096", "count=1")
         with contextlib.suppress(OSError):
-            await ChildProgram(argv, timeout_s=READ_TIMEOUT_S).run()
+            await ChildProgram(argv, timeout_s=TEST_READ_TIMEOUT_S).run()
 
     def _finished_writes(self) -> int | None:
         """Return how many writes the device has completed, or None if no write is in flight."""

@@ -18,7 +18,7 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused
 from quorate.wire.handles import Answer, BadHandleMessage, Handle, HandleMessageDecoder, Register, Release, encode
 
-RESPONSE_TIMEOUT_S: Final = 0.5
+HANDLE_REGISTRATION_TIMEOUT_S: Final = 0.5
 """The timeout for the sentinel's response, which normally takes a millisecond.
 
 If the sentinel stops responding, the lease expires soon afterwards."""
@@ -132,6 +132,6 @@ class HandlesClient:
 
 async def _wait_for(response: asyncio.Future[T]) -> T:
     for _ in range(_TIMEOUT_SLICES):
-        if (await asyncio.wait({response}, timeout=RESPONSE_TIMEOUT_S / _TIMEOUT_SLICES))[0]:
+        if (await asyncio.wait({response}, timeout=HANDLE_REGISTRATION_TIMEOUT_S / _TIMEOUT_SLICES))[0]:
             return response.result()
     raise TimeoutError

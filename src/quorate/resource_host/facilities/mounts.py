@@ -54,14 +54,14 @@ from quorate.wire.program_requests import DISK_CLAIM_PATH, NO_CONTENT_RESPONSE, 
 MOUNT_COMMAND_TIMEOUT_S: Final = 86_400.0
 """The last-resort timeout for `mount` and `umount`. Normally the resource's own timeout cancels them."""
 FILE_SERVER_TIMEOUT_S: Final = 5.0
-CHECK_INTERVAL_S: Final = 0.02
+UNMOUNT_POLL_INTERVAL_S: Final = 0.02
 DISK_HANG_POLL_INTERVAL_S: Final = 1.0
-KILL_TIMEOUT_S: Final = 2.0
+KILLED_PROCESS_EXIT_WAIT_S: Final = 2.0
 """How long killed processes may take to exit before the file system is shut down regardless."""
 BUSY_DEVICE_TIMEOUT_S: Final = 5.0
 MAX_KILL_ROUNDS: Final = 3
 """How often one unmount kills processes that keep the file system busy indirectly. Their user can start new ones."""
-MAX_LISTED_PROCESSES: Final = 3
+MAX_PROCESSES_IN_MESSAGE: Final = 3
 BLKID_TIMEOUT_S: Final = 10.0
 """The timeout for blkid to scan all disks."""
 _NOT_FOUND: Final = 2
@@ -140,7 +140,7 @@ class MountManager(Mounts):
     @override
     def fault(self, device: str, point: str) -> str:
         try:
-            mounts = file_systems.mounts_of(file_systems.resolve_device_path(device))
+            mounts = file_systems.find_mounts(file_systems.resolve_device_path(device))
         except OSError as problem:
             return str(problem)
         here = next((mount for mount in mounts if mount.point == self._points.get(point)), None)
@@ -201,7 +201,10 @@ class MountManager(Mounts):
         path = file_systems.resolve_device_path(device)
         if path not in self._held:
             return
-        for signal_number, timeout_s in ((signal.SIGTERM, grace_ms / 1000), (signal.SIGKILL, KILL_TIMEOUT_S)):
+        for signal_number, timeout_s in (
+            (signal.SIGTERM, grace_ms / 1000),
+            (signal.SIGKILL, KILLED_PROCESS_EXIT_WAIT_S),
+        ):
             if await self._unmount(path):
                 break
             await self._signal_holders(path, signal_number, timeout_s)
@@ -232,7 +235,7 @@ class MountManager(Mounts):
             # Kill first: a write during the shutdown could be reported as successful although its data are lost.
             await self._signal_holders(path, signal.SIGKILL, 0.0)
             await self._shut_down(path, write_everything=False)
-            await self._signal_holders(path, signal.SIGKILL, KILL_TIMEOUT_S)
+            await self._signal_holders(path, signal.SIGKILL, KILLED_PROCESS_EXIT_WAIT_S)
         await self._wait_until_released(path, by_force=is_network_source(path))
 
     @override
@@ -304,7 +307,7 @@ class MountManager(Mounts):
             named = True
             if asyncio.get_running_loop().time() >= deadline_s:
                 return
-            await asyncio.sleep(CHECK_INTERVAL_S)
+            await asyncio.sleep(UNMOUNT_POLL_INTERVAL_S)
 
     async def _shut_down(self, path: str, *, write_everything: bool) -> None:
         for mount in self._mounts(path):
@@ -339,8 +342,8 @@ class MountManager(Mounts):
                     if not killed:
                         raise MountFailed(await in_thread(_busy_message, path, number, self._mounts(path)))
                     self._log(f"these processes are killed: {', '.join(killed)}")
-                    deadline_s, kills_left = now_s() + KILL_TIMEOUT_S, kills_left - 1
-                await asyncio.sleep(CHECK_INTERVAL_S)
+                    deadline_s, kills_left = now_s() + KILLED_PROCESS_EXIT_WAIT_S, kills_left - 1
+                await asyncio.sleep(UNMOUNT_POLL_INTERVAL_S)
         except OSError as problem:
             raise MountFailed(f"{path} cannot be opened: {problem}") from problem
         await self._forget(path)
@@ -355,7 +358,7 @@ class MountManager(Mounts):
 def _inspect_device(device: str) -> tuple[str, FileSystemHandle | NetworkFileSystemHandle, list[Mount]]:
     path = file_systems.resolve_device_path(device)
     try:
-        return path, _handle(path), file_systems.mounts_of(path)
+        return path, _handle(path), file_systems.find_mounts(path)
     except OSError as problem:
         raise DeviceMissing(f"this node cannot use {device}: {problem}") from problem
 
@@ -419,9 +422,9 @@ def _handle(path: str) -> FileSystemHandle | NetworkFileSystemHandle:
 
 def _busy_message(path: str, number: int, mounts: list[Mount]) -> str:
     if found := hidden_holders.list_suspected_holders(path, number):
-        more = f", and {len(found) - MAX_LISTED_PROCESSES} more" if found[MAX_LISTED_PROCESSES:] else ""
+        more = f", and {len(found) - MAX_PROCESSES_IN_MESSAGE} more" if found[MAX_PROCESSES_IN_MESSAGE:] else ""
         return (
-            f"{path} is still in use: {', '.join(found[:MAX_LISTED_PROCESSES])}{more}; stop each such "
+            f"{path} is still in use: {', '.join(found[:MAX_PROCESSES_IN_MESSAGE])}{more}; stop each such "
             "process on this node"
         )
     places = ", ".join(str(mount.point) for mount in with_submounts(mounts)) or "not by a mount of this node"

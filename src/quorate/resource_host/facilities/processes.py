@@ -24,7 +24,7 @@ from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.adapters.process.sandbox import Sandbox as LaunchedSandbox
 from quorate.adapters.program_cgroups import CgroupLimits, LimitsUnavailable, ProgramCgroup, cached_controllers
 from quorate.files.cgroups import cgroup_directory, cgroup_of
-from quorate.files.mounts import mounts_are_shared
+from quorate.files.mounts import is_root_mount_shared
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.runtime.overriding import override
@@ -419,7 +419,7 @@ async def _sandbox_parent_cgroup() -> Path | None:
 async def _find_parent() -> Path | None:
     own = PurePosixPath(cgroup_of())
     unit = next((group for group in (own, *own.parents) if group.suffix == ".service"), None)
-    if unit is None or os.geteuid() != 0 or not systemd.is_booted_with_systemd() or not mounts_are_shared():
+    if unit is None or os.geteuid() != 0 or not systemd.is_booted_with_systemd() or not is_root_mount_shared():
         return None
     if not (cgroup_directory(str(unit)) / "cgroup.kill").exists():  # cgroup v1, or a kernel before 5.14
         return None

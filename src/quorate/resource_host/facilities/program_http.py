@@ -19,7 +19,7 @@ from quorate.runtime.tasks import start_task
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, error_response
 from quorate.wire.request_body import receive_body
 
-READ_TIMEOUT_S: Final = 10.0
+REQUEST_READ_TIMEOUT_S: Final = 10.0
 MAX_HEADER_BYTES: Final = 8_192
 MAX_BODY_BYTES: Final = 32_768
 
@@ -37,7 +37,7 @@ async def serve_request(
     """
     http = h11.Connection(h11.SERVER, max_incomplete_event_size=MAX_HEADER_BYTES)
     try:
-        async with asyncio.timeout(READ_TIMEOUT_S):
+        async with asyncio.timeout(REQUEST_READ_TIMEOUT_S):
             request = await _read(http, reader, writer, from_root=from_root)
     except (TimeoutError, ConnectionError):
         return

@@ -14,7 +14,7 @@ from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed
 from quorate.files.unit_permissions import forbid_start, stop_list_path
 
-RETRY_INTERVAL_S: Final = 1.0
+UNIT_STOP_RETRY_INTERVAL_S: Final = 1.0
 
 
 async def stop_and_verify_unit(unit: str) -> None:
@@ -54,7 +54,7 @@ async def _stop_with_retry(unit: str) -> None:
             if str(problem) != reported:
                 reported = str(problem)
                 sys.stderr.write(f"quorate: this node waits for the stop of {unit}: {reported}\n")
-        await asyncio.sleep(RETRY_INTERVAL_S)
+        await asyncio.sleep(UNIT_STOP_RETRY_INTERVAL_S)
 
 
 if __name__ == "__main__":

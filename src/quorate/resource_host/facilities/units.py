@@ -22,7 +22,7 @@ from typing import Final
 
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed, UnitStatus
-from quorate.files.cgroups import cgroup_directory, processes_in, set_frozen
+from quorate.files.cgroups import cgroup_directory, cgroup_pids, set_frozen
 from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
 from quorate.model.resources.unit_analysis import UnitAnalysis
 from quorate.resource_host.facilities.handles import HandlesClient
@@ -34,10 +34,10 @@ from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.units import UnitFailed, UnitMissing, Units
 from quorate.wire.handles import UnitHandle
 
-MIN_POLL_INTERVAL_S: Final = 0.005
+MIN_UNIT_POLL_INTERVAL_S: Final = 0.005
 """The initial delay before systemd is queried after a process of a unit has exited. It grows up to
-`MAX_POLL_INTERVAL_S`, because a unit may run stop commands."""
-MAX_POLL_INTERVAL_S: Final = 0.5
+`MAX_UNIT_POLL_INTERVAL_S`, because a unit may run stop commands."""
+MAX_UNIT_POLL_INTERVAL_S: Final = 0.5
 UNIT_CLEANUP_TIMEOUT_S: Final = 5.0
 """How long systemd may clean up after a unit's main process has crashed. After that, the unit counts as failed."""
 JOURNAL_TIMEOUT_S: Final = 1.0
@@ -195,7 +195,7 @@ class SystemdUnitManager(Units):
         checks = 0
         while True:
             checks += 1
-            await asyncio.sleep(min(MIN_POLL_INTERVAL_S * checks, MAX_POLL_INTERVAL_S))
+            await asyncio.sleep(min(MIN_UNIT_POLL_INTERVAL_S * checks, MAX_UNIT_POLL_INTERVAL_S))
             with contextlib.suppress(UnitFailed):  # systemd is busy, or is re-executing itself
                 status = await self._status(unit)
                 others_run = not before.main_pid and _processes_of(status)
@@ -215,12 +215,12 @@ async def _journal_tail(unit: str, since_s: float) -> str:
 def _thaw_if_empty(cgroup: str) -> None:
     """Thaw a cgroup that was left frozen after its unit was killed, so that new programs can run in it."""
     directory = cgroup_directory(cgroup)
-    if cgroup and not processes_in(directory):
+    if cgroup and not cgroup_pids(directory):
         set_frozen(directory, frozen=False)
 
 
 def _processes_of(status: UnitStatus) -> list[int]:
-    return processes_in(cgroup_directory(status.cgroup))
+    return cgroup_pids(cgroup_directory(status.cgroup))
 
 
 def _has_escaped_cgroup(status: UnitStatus) -> bool:

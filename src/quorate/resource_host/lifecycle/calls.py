@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from quorate.model.base import LocalValue, replace
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 
 
 class RunningCall(LocalValue):
@@ -42,7 +42,7 @@ class CallTable:
     @contextmanager
     def track(self, resource_id: str, call: str, timeout_s: float, *, pending: bool = False) -> Iterator[None]:
         """Track a method call into a resource type, with its deadline, for the duration of the `with` block."""
-        now_s = running_time_s()
+        now_s = unfrozen_time_s()
         number = next(self._numbers)
         self._calls[number] = RunningCall(resource_id, call, now_s, timeout_s, None if pending else now_s + timeout_s)
         try:
@@ -52,14 +52,14 @@ class CallTable:
 
     def mark_cancelled(self, resource_id: str) -> None:
         """Give each canceled call of a resource a deadline, to detect calls that keep running after cancellation."""
-        now_s = running_time_s()
+        now_s = unfrozen_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.deadline_s is None:
                 self._calls[number] = replace(call, deadline_s=now_s + call.timeout_s)
 
     def renew(self, resource_id: str, report: tuple[str, int]) -> None:
         """Extend the deadlines of a resource's running calls on a progress report. Ignore a repeated report."""
-        now_s = running_time_s()
+        now_s = unfrozen_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.deadline_s is not None and report != call.last_report:
                 self._calls[number] = replace(call, deadline_s=now_s + call.timeout_s, last_report=report)

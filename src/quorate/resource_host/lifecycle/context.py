@@ -22,7 +22,7 @@ from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.program_reports import ProgramStatusTracker
 from quorate.resource_host.secret_registry import SecretRegistry
-from quorate.resource_host.type_code import RateLimiter, safe_text
+from quorate.resource_host.type_code import RateLimiter, sanitize_report_text
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.authority import Authority
@@ -210,14 +210,14 @@ class InstanceContext(Context):
 
     @override
     def report_progress(self, detail: str = "", step: int = 0) -> None:
-        detail = safe_text(detail)
+        detail = sanitize_report_text(detail)
         self._resource_host.calls.renew(self._instance.resource_id, (detail, step))
         if self._progress_reports.allow():
             self._instance.handle_event(phases.ProgressReported(detail, step))
 
     @override
     def report_failure(self, kind: Failure, detail: str) -> None:
-        self._instance.handle_event(phases.FailureReported(FailureKind(kind), safe_text(detail)))
+        self._instance.handle_event(phases.FailureReported(FailureKind(kind), sanitize_report_text(detail)))
 
     @override
     def suspect_failure(self, detail: str) -> None:
@@ -230,13 +230,13 @@ class InstanceContext(Context):
 
     @override
     def report_found(self, what: str) -> None:
-        self._instance.found = safe_text(what)
-        message = safe_text(f"already running on this node before the start: {what}")
+        self._instance.found = sanitize_report_text(what)
+        message = sanitize_report_text(f"already running on this node before the start: {what}")
         self._resource_host.log(self.resource_id, "warning", message)
 
     @override
     def lock(self, reason: str) -> None:
-        self._instance.handle_event(phases.ResourceLockChanged(safe_text(reason or "locked")))
+        self._instance.handle_event(phases.ResourceLockChanged(sanitize_report_text(reason or "locked")))
 
     @override
     def unlock(self) -> None:

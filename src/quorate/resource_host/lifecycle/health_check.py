@@ -19,9 +19,9 @@ from quorate.model.resources.health_check import (
     parse_health_check,
 )
 from quorate.resource_host.outages import OutageDetector
-from quorate.resource_host.type_code import RateLimiter, safe_text
-from quorate.runtime.clock import boot_time_s, running_time_s, total_frozen_s
-from quorate.runtime.service_checks import failure_reason, probe_http, probe_tcp
+from quorate.resource_host.type_code import RateLimiter, sanitize_report_text
+from quorate.runtime.clock import boot_time_s, total_frozen_s, unfrozen_time_s
+from quorate.runtime.service_checks import describe_probe_error, probe_http, probe_tcp
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Processes, Program
 from quorate.wire.host_channel import Open
@@ -29,7 +29,7 @@ from quorate.wire.host_channel import Open
 STARTUP_CHECK_INTERVAL_S: Final = 1.0
 OUTAGE_RETRY_DELAY_S: Final = 1.0
 """The delay before a check that failed during a network outage is retried."""
-NEW_PROBLEM_RATE_LIMIT: Final = (5, 60.0)
+MESSAGE_CHANGE_RATE_LIMIT: Final = (5, 60.0)
 """The rate limit (count, seconds) for results that differ only in their message. Each one is written to etcd."""
 
 
@@ -45,12 +45,12 @@ class PeriodicHealthCheck:
         self._changed, self._outages = changed, outages
         self._task: asyncio.Task[None] | None = None
         self._settings: tuple[object, ...] = ()
-        self._new_problems = RateLimiter(*NEW_PROBLEM_RATE_LIMIT)
+        self._new_problems = RateLimiter(*MESSAGE_CHANGE_RATE_LIMIT)
 
     def run(self, spec: Open, processes: Processes, online_since_s: float) -> None:
         """Start running the health check periodically, unless it is already running with these settings.
 
-        `online_since_s` is when the resource came online, on the clock of `running_time_s`.
+        `online_since_s` is when the resource came online, on the clock of `unfrozen_time_s`.
         """
         times = spec.health_check_interval_ms, spec.health_check_timeout_ms, spec.health_check_start_ms
         settings = (spec.health_check, spec.health_check_user, spec.health_check_failures, *times)
@@ -74,7 +74,7 @@ class PeriodicHealthCheck:
         check_id, interval_s, failures = spec.health_check_id, spec.health_check_interval_ms / 1000, 0
         while True:
             has_passed = self.result is not None and self.result.has_passed
-            is_starting = not has_passed and running_time_s() < start_ends_s
+            is_starting = not has_passed and unfrozen_time_s() < start_ends_s
             before_s, began_s = total_frozen_s(), boot_time_s()
             problem = await run_health_check(spec, processes)
             if problem and total_frozen_s() != before_s:
@@ -111,9 +111,9 @@ async def run_health_check(spec: Open, processes: Processes) -> str:
     except TimeoutError:
         return f"no response within {spec.health_check_timeout_ms} ms"
     except HealthCheckFailed as failed:
-        return safe_text(str(failed))
+        return sanitize_report_text(str(failed))
     except Exception as cause:  # noqa: BLE001 - otherwise an unexpected error would end the checks unnoticed
-        return safe_text(failure_reason(cause))
+        return sanitize_report_text(describe_probe_error(cause))
     return ""
 
 

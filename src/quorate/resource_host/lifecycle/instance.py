@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, assert_never, cast
 from quorate.files.path_uses import PATH_USES_CHECKED_AT_START, unsafe_path_error
 from quorate.model.base import replace
 from quorate.model.resources.agents import is_ocf_agent_type
-from quorate.model.resources.properties import ApplyTime, PropertyValue
-from quorate.model.resources.resource_type import NEVER_MS, Manifest
+from quorate.model.resources.properties import PropertyApplyMode, PropertyValue
+from quorate.model.resources.resource_type import UINT32_MAX, Manifest
 from quorate.model.security.secret import Secret
 from quorate.resource_host.facilities.bundle import Facilities
 from quorate.resource_host.facilities.start_markers import AgentAction, StartMarkerStore
@@ -30,8 +30,8 @@ from quorate.resource_host.lifecycle.replica import ReplicaRunner
 from quorate.resource_host.lifecycle.terminator import ResourceTerminator
 from quorate.resource_host.lifecycle.type_calls import INFINITE_TIMEOUT_S, ResourceTypeCaller
 from quorate.resource_host.outages import OutageDetector
-from quorate.resource_host.type_code import RateLimiter, call_type_method, safe_text
-from quorate.runtime.clock import boot_time_s, running_time_s, total_frozen_s
+from quorate.resource_host.type_code import RateLimiter, call_type_method, sanitize_report_text
+from quorate.runtime.clock import boot_time_s, total_frozen_s, unfrozen_time_s
 from quorate.runtime.disk_executor import DiskExecutor
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
@@ -66,7 +66,7 @@ PROBE_INSTANCE_ID_SUFFIX: Final = "~"
 Notification = tuple[str, Callable[[], Coroutine[Any, Any, None]]]
 """The name of a notification, for logs and timeouts, and the callback that delivers it."""
 DISK_TIMEOUT_S: Final = 30.0
-RETRY_DELAY_S: Final = 0.2
+START_RETRY_DELAY_S: Final = 0.2
 
 
 class ResourceHost(ResourceHostProtocol, Protocol):
@@ -150,7 +150,7 @@ class Instance:
         self._resource_host = resource_host
         self._pending_properties: tuple[Mapping[str, PropertyValue], Mapping[str, Secret]] | None = None
         self.resource = phases.StateMachineState(
-            _intervals(spec, kind), since_s=running_time_s(), maintained=spec.maintained
+            _intervals(spec, kind), since_s=unfrozen_time_s(), maintained=spec.maintained
         )
         self._log_lines = RateLimiter(*LOG_RATE_LIMIT)
         self._context = InstanceContext(self, resource_host, resource_host.facilities(self))
@@ -235,7 +235,9 @@ class Instance:
             self._notification_task = start_task(
                 self._notify_type(self._notification_task, notifications), f"tell {self.resource_id}"
             )
-        live_properties = {one.name for one in self.kind.manifest.properties if one.takes_effect is ApplyTime.AT_ONCE}
+        live_properties = {
+            one.name for one in self.kind.manifest.properties if one.takes_effect is PropertyApplyMode.AT_ONCE
+        }
         if self._has_start_marker and spec != self.spec:
             with contextlib.suppress(OSError):  # a stop with outdated values fails, and reports that
                 self._resource_host.start_notes.update(spec, live_properties)
@@ -262,7 +264,7 @@ class Instance:
     def handle_event(self, event: phases.Event) -> None:
         """Pass an event to the resource's state machine, and execute the effects."""
         self._resource_host.handle_resume()
-        self.resource, effects = state_machine.step(self.resource, event, running_time_s())
+        self.resource, effects = state_machine.step(self.resource, event, unfrozen_time_s())
         if self.resource.reported.failure is FailureKind.NETWORK_LOSS:
             self._lost_network_token = self.token
         is_offline = self.resource.phase is phases.Phase.OFFLINE
@@ -344,7 +346,7 @@ class Instance:
 
     def log_replica_failure(self, name: str, problem: Exception) -> None:
         """Log that a call into the resource type has failed."""
-        self.log(f"{name}: {safe_text(problem)}", level="warning")
+        self.log(f"{name}: {sanitize_report_text(problem)}", level="warning")
 
     def report_replica(self, report: ReplicaReport) -> None:
         """Send the state of the resource's local replica to the daemon."""
@@ -379,7 +381,7 @@ class Instance:
     def log(self, text: str, *, level: LogLevel = "info") -> None:
         """Write one line about the resource to the cluster log."""
         if self._log_lines.allow():
-            self._resource_host.log(self.resource_id, level, safe_text(text))
+            self._resource_host.log(self.resource_id, level, sanitize_report_text(text))
             if self._log_lines.is_last:
                 message = (
                     f"more than {LOG_RATE_LIMIT[0]} log lines in {LOG_RATE_LIMIT[1]:g} s: the next ones are dropped"
@@ -431,14 +433,16 @@ class Instance:
             try:
                 await call_type_method(call)
             except CannotComeOnlineAnywhere as cause:
-                problem = phases.LifecycleState(ReportedState.CANNOT_ANYWHERE, safe_text(cause))
+                problem = phases.LifecycleState(ReportedState.CANNOT_ANYWHERE, sanitize_report_text(cause))
             except (CannotComeOnlineHere, HoldRefused) as cause:
-                problem = phases.LifecycleState(ReportedState.CANNOT_HERE, safe_text(cause))
+                problem = phases.LifecycleState(ReportedState.CANNOT_HERE, sanitize_report_text(cause))
             except (ResourceProblem, FacilityError) as cause:
-                problem = phases.LifecycleState(failed, safe_text(cause), FailureKind.GENERAL)
+                problem = phases.LifecycleState(failed, sanitize_report_text(cause), FailureKind.GENERAL)
             except Exception as cause:  # noqa: BLE001 - a type may raise anything
                 self._calls.log_traceback(name)
-                problem = phases.LifecycleState(failed, safe_text(f"{name} raised {cause!r}"), FailureKind.GENERAL)
+                problem = phases.LifecycleState(
+                    failed, sanitize_report_text(f"{name} raised {cause!r}"), FailureKind.GENERAL
+                )
         if problem is not None:
             self.log(f"{name} failed: {problem.detail}", level="warning")
         self.handle_event(phases.CallReturned(which, problem))
@@ -529,14 +533,14 @@ class Instance:
             try:
                 result: object = await call_type_method(check)
             except (ResourceProblem, FacilityError) as problem:
-                alive, detail = False, safe_text(problem)
+                alive, detail = False, sanitize_report_text(problem)
             except Exception as cause:  # noqa: BLE001 - a type may raise anything
                 self._calls.log_traceback(poll.value)
-                alive, detail = False, safe_text(f"{poll.value} raised {cause!r}")
+                alive, detail = False, sanitize_report_text(f"{poll.value} raised {cause!r}")
             else:
                 alive = result is True
                 if not isinstance(result, bool):
-                    detail = safe_text(f"{poll.value} returned {result!r}, and not True or False")
+                    detail = sanitize_report_text(f"{poll.value} returned {result!r}, and not True or False")
         if not alive and total_frozen_s() != before_s:  # a suspension has disturbed the check
             await self._poll(poll)
             return
@@ -572,10 +576,10 @@ class Instance:
         except UnknownVerb:
             reply = ControlResponse(request_id, problem=f"resource type {self.spec.type_name} has no operation {verb}")
         except (ResourceProblem, FacilityError) as problem:
-            reply = ControlResponse(request_id, problem=safe_text(problem))
+            reply = ControlResponse(request_id, problem=sanitize_report_text(problem))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._calls.log_traceback(verb)
-            reply = ControlResponse(request_id, problem=safe_text(repr(problem)))
+            reply = ControlResponse(request_id, problem=sanitize_report_text(repr(problem)))
         finally:
             respond(reply)
 
@@ -585,7 +589,7 @@ class Instance:
             self._timer = None
         due_s = state_machine.next_tick_time(self.resource)
         if due_s is not None:
-            self._timer = asyncio.get_running_loop().call_later(max(due_s - running_time_s(), 0), self._tick)
+            self._timer = asyncio.get_running_loop().call_later(max(due_s - unfrozen_time_s(), 0), self._tick)
 
     def _tick(self) -> None:
         self._timer = None
@@ -593,7 +597,7 @@ class Instance:
 
 
 def _intervals(spec: Open, kind: type[ResourceType]) -> phases.ResourceTimings:
-    pending_s = INFINITE_TIMEOUT_S if spec.pending_timeout_ms == NEVER_MS else spec.pending_timeout_ms / 1000
+    pending_s = INFINITE_TIMEOUT_S if spec.pending_timeout_ms == UINT32_MAX else spec.pending_timeout_ms / 1000
     looks_alive_s = INFINITE_TIMEOUT_S if kind.manifest.watches_itself else spec.looks_alive_poll_interval_ms / 1000
     return phases.ResourceTimings(looks_alive_s, spec.is_alive_poll_interval_ms / 1000, pending_s)
 
@@ -638,4 +642,4 @@ async def start_with_retry(start: Callable[[], Awaitable[None]], report: Callabl
             if clock.time() >= deadline_s:
                 raise
             report(f"waiting: {problem}", attempt)
-        await asyncio.sleep(min(RETRY_DELAY_S, deadline_s - clock.time()))
+        await asyncio.sleep(min(START_RETRY_DELAY_S, deadline_s - clock.time()))

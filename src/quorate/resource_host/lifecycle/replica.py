@@ -22,15 +22,15 @@ from quorate.model.resources.replication import (
     ReplicaRequest,
 )
 from quorate.resource_host.lifecycle.type_calls import ResourceTypeCaller
-from quorate.resource_host.type_code import call_type_method, safe_text
+from quorate.resource_host.type_code import call_type_method, sanitize_report_text
 from quorate.runtime.tasks import start_supervised, start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import Adoption, MembersDoNotFollow, Promotion, Replica, ReplicatedType
 from quorate.sdk.resource_type import ResourceFailed
 from quorate.wire.host_channel import ReplicaReport, ReplicaStep
 
-REPORT_INTERVAL_S: Final = 1.0
-RETRY_INTERVAL_S: Final = 1.0
+REPLICA_REPORT_INTERVAL_S: Final = 1.0
+COMMAND_RETRY_INTERVAL_S: Final = 1.0
 """The delay before a failed replication command is retried."""
 FAILURES_BEFORE_REPORTING: Final = 3
 """A replication command is reported after this many failures in a row. Failures are common while a primary starts."""
@@ -177,7 +177,9 @@ class ReplicaRunner:
                 self._step = self._step or step
             await self._report()
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(RETRY_INTERVAL_S if self._step is not None else REPORT_INTERVAL_S):
+                async with asyncio.timeout(
+                    COMMAND_RETRY_INTERVAL_S if self._step is not None else REPLICA_REPORT_INTERVAL_S
+                ):
                     await self._changed.wait()
 
     async def _execute(self, step: ReplicaStep) -> bool:
@@ -187,7 +189,7 @@ class ReplicaRunner:
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._log_failure(step.action, problem)
             self._failures += 1
-            self._problem = safe_text(problem) if self._failures >= FAILURES_BEFORE_REPORTING else ""
+            self._problem = sanitize_report_text(problem) if self._failures >= FAILURES_BEFORE_REPORTING else ""
             return False
         finally:
             self._host.update_active()
@@ -196,7 +198,7 @@ class ReplicaRunner:
         return True
 
     def _log_failure(self, name: str, problem: Exception) -> None:
-        if self._logged.get(name) != (text := safe_text(problem)):
+        if self._logged.get(name) != (text := sanitize_report_text(problem)):
             self._logged[name] = text
             self._host.log_replica_failure(name, problem)
 
@@ -259,7 +261,7 @@ class ReplicaRunner:
             call_type_method(lambda: self._type.rebuild(primary)), f"copy {self._resource_id}", raises=Exception
         )
         try:
-            while not (await asyncio.wait({task}, timeout=REPORT_INTERVAL_S))[0]:
+            while not (await asyncio.wait({task}, timeout=REPLICA_REPORT_INTERVAL_S))[0]:
                 if self._step is not None and self._step.primary != primary.node:
                     break
                 if self._last_report is not None:
@@ -274,7 +276,7 @@ class ReplicaRunner:
 
     def _details(self) -> ReplicaDetails:
         details = self._type.details()
-        texts: dict[str, Any] = {name: safe_text(getattr(details, name)) for name in PROGRAM_OUTPUT_FIELDS}
+        texts: dict[str, Any] = {name: sanitize_report_text(getattr(details, name)) for name in PROGRAM_OUTPUT_FIELDS}
         return replace(details, **texts)
 
     async def _save(self, **changes: Unpack[_Changes]) -> None:
@@ -317,12 +319,12 @@ class ReplicaRunner:
             fits = fits or self._was_rebuilt
             if self._changed.is_set():
                 return  # the next report follows immediately
-            trouble, details = safe_text(self._type.problem()), self._details()
+            trouble, details = sanitize_report_text(self._type.problem()), self._details()
             starts_alone = position is not None and self._type.must_start_alone()
             self._logged.pop("position", None)
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._log_failure("position", problem)
-            position, fits, trouble, details = None, True, safe_text(problem), EMPTY_REPLICA_DETAILS
+            position, fits, trouble, details = None, True, sanitize_report_text(problem), EMPTY_REPLICA_DETAILS
             # The primary may be failing. If it reported no followers, none of them could take over afterwards.
             followers = dict.fromkeys(self._sync_config[0] if primary else (), ())
         self._problem_report_count = self._problem_report_count + 1 if trouble else 0

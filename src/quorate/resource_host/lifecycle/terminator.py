@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
 from quorate.resource_host.lifecycle.type_calls import ResourceTypeCaller
-from quorate.resource_host.type_code import call_type_method, safe_text
+from quorate.resource_host.type_code import call_type_method, sanitize_report_text
 from quorate.sdk.resource_type import LogLevel, ResourceType
 
 CANCEL_WAIT_TIMEOUT_S: Final = 0.05
@@ -23,7 +23,7 @@ MAX_TERMINATE_FAILURES: Final = 4
 """If `terminate` fails this many times, the resource counts as unable to stop.
 
 Its programs and addresses are then removed by force, or the failure is reported."""
-FAILED_STOP_RETRY_INTERVAL_S: Final = 2.0
+SLOW_TERMINATE_RETRY_DELAY_S: Final = 2.0
 """The interval between further `terminate` calls after a failed stop.
 
 An administrator may fix the cause in the meantime."""
@@ -62,7 +62,7 @@ class ResourceTerminator:
             if failures >= MAX_TERMINATE_FAILURES:
                 on_failure(self._problem)
             await asyncio.sleep(
-                TERMINATE_RETRY_INTERVAL_S if failures < MAX_TERMINATE_FAILURES else FAILED_STOP_RETRY_INTERVAL_S
+                TERMINATE_RETRY_INTERVAL_S if failures < MAX_TERMINATE_FAILURES else SLOW_TERMINATE_RETRY_DELAY_S
             )
 
     async def _try_terminate(self, cancelled: list[asyncio.Task[Any]]) -> bool:
@@ -77,7 +77,7 @@ class ResourceTerminator:
                     await call_type_method(self._type.terminate)
                 except Exception as cause:  # noqa: BLE001 - a type may raise anything, and something of it may be left
                     self._calls.log_traceback("terminate")
-                    self._problem = safe_text(cause)
+                    self._problem = sanitize_report_text(cause)
                     return False
                 if unwound:
                     return True
@@ -93,5 +93,5 @@ class ResourceTerminator:
                 return False
         has_ended = not self._type.manifest.changes_more
         done = "it was killed" if has_ended else "its processes were killed, but its other changes remain"
-        self._log("warning", safe_text(f"{done}: {self._problem}"))
+        self._log("warning", sanitize_report_text(f"{done}: {self._problem}"))
         return has_ended

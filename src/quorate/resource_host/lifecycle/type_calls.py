@@ -12,10 +12,10 @@ import traceback
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
 from typing import Any, Final, TypeVar
 
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resource_host.secret_registry import MAX_LOG_LENGTH
-from quorate.resource_host.type_code import call_type_method, safe_text
+from quorate.resource_host.secret_registry import MAX_LOG_LINE_LENGTH
+from quorate.resource_host.type_code import call_type_method, sanitize_report_text
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import LogLevel, ResourceFailed, ResourceProblem
 
@@ -37,7 +37,7 @@ class ResourceTypeCaller:
 
     def set_timeout(self, deadlock_timeout_ms: int) -> None:
         """Set how long future method calls into the resource type may run before they count as hung."""
-        self._timeout_s = INFINITE_TIMEOUT_S if deadlock_timeout_ms == NEVER_MS else deadlock_timeout_ms / 1000
+        self._timeout_s = INFINITE_TIMEOUT_S if deadlock_timeout_ms == UINT32_MAX else deadlock_timeout_ms / 1000
         self._table.timeouts_s[self._resource_id] = self._timeout_s
 
     def close(self) -> None:
@@ -94,9 +94,9 @@ class ResourceTypeCaller:
     def log_traceback(self, name: str) -> None:
         """Log the exception that is being handled, which the call `name` raised."""
         if isinstance(problem := sys.exception(), ResourceProblem):  # not a bug: the type has said what is wrong
-            self._log(self._resource_id, "error", safe_text(f"{name}: {problem}"))
+            self._log(self._resource_id, "error", sanitize_report_text(f"{name}: {problem}"))
             return
         *before, text = traceback.format_exc().splitlines(keepends=True)
-        while before and len(before[-1] + text) < MAX_LOG_LENGTH - 20:  # whole lines, so that no secret is split
+        while before and len(before[-1] + text) < MAX_LOG_LINE_LENGTH - 20:  # whole lines, so that no secret is split
             text = before.pop() + text
-        self._log(self._resource_id, "error", safe_text(f"{name}: …{text}"))
+        self._log(self._resource_id, "error", sanitize_report_text(f"{name}: …{text}"))

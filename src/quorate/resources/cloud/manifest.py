@@ -9,7 +9,7 @@ import msgspec
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, SECRET_ENVIRONMENT_PROPERTY, ms_property
+from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, SECRET_ENVIRONMENT_PROPERTY, duration_property
 
 BUILT_IN_PROVIDERS: Final = ("aws-route", "aws-private", "hetzner")
 
@@ -87,8 +87,8 @@ MANIFEST: Final = Manifest(
         ),
         ENVIRONMENT_PROPERTY,
         SECRET_ENVIRONMENT_PROPERTY,
-        ms_property("call_timeout_ms", "longest time for one call of the command", default=20_000, minimum=100),
-        ms_property(
+        duration_property("call_timeout_ms", "longest time for one call of the command", default=20_000, minimum=100),
+        duration_property(
             "start_wait_ms",
             "how long a start waits for the cloud; then the resource counts as online, and tries on",
             default=60_000,

@@ -22,7 +22,7 @@ from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CallEnd
 
-METADATA_TIMEOUT_S: Final = 1.0
+METADATA_SERVICE_TIMEOUT_S: Final = 1.0
 EXIT_ASSIGNED_ELSEWHERE: Final = 3
 """The exit code with which a provider command's `check` action reports that another machine has the address. It is
 not 1 or 2, which programs often use for errors."""
@@ -68,7 +68,7 @@ class Provider(ABC):
 
     async def _metadata(self, path: str, headers: Mapping[str, str], method: str = "GET") -> str:
         url = f"{self._settings.metadata_url.rstrip('/')}/{path}"
-        request = HttpRequest(method, url, headers=headers, timeout_s=METADATA_TIMEOUT_S, max_bytes=10_000)
+        request = HttpRequest(method, url, headers=headers, timeout_s=METADATA_SERVICE_TIMEOUT_S, max_bytes=10_000)
 
         def send() -> str:
             with contextlib.closing(DirectHttpClient(None)) as client:

@@ -31,12 +31,12 @@ from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
 
-POLL_INTERVALS_S: Final = (2.0, 5.0, 10.0, 30.0, 60.0)
-RETRY_DELAYS_S: Final = (1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
+ROUTING_POLL_INTERVALS_S: Final = (2.0, 5.0, 10.0, 30.0, 60.0)
+ASSIGN_RETRY_DELAYS_S: Final = (1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
 """The backoff delays after failed attempts. They grow because clouds rate-limit requests."""
 REASSIGNMENTS_BEFORE_WARNING: Final = 3
 REASSIGN_WINDOW_S: Final = 600.0
-METADATA_CHECK_TIMEOUT_S: Final = 0.5
+CLOUD_PREFLIGHT_TIMEOUT_S: Final = 0.5
 
 
 class CloudAddress(ResourceType):
@@ -56,7 +56,7 @@ class CloudAddress(ResourceType):
             return check_program("command_line", provider.program, settings.user)
         reason, is_installed = "", shutil.which(provider.program) is not None
         try:
-            async with asyncio.timeout(METADATA_CHECK_TIMEOUT_S):
+            async with asyncio.timeout(CLOUD_PREFLIGHT_TIMEOUT_S):
                 await provider.identify()
         except (CloudError, TimeoutError) as problem:
             reason = str(problem) or f"the metadata service at {settings.metadata_url} does not respond"
@@ -118,7 +118,7 @@ class CloudAddress(ResourceType):
         provider, address = PROVIDERS[settings.provider](settings, self._run), settings.address
         clock, corrections_s, target = asyncio.get_running_loop(), list[float](), ""
         while True:
-            for pause_s in _pauses(RETRY_DELAYS_S):
+            for pause_s in _pauses(ASSIGN_RETRY_DELAYS_S):
                 if not (problem := await _try_assign(provider)):
                     break
                 self._report(
@@ -127,7 +127,7 @@ class CloudAddress(ResourceType):
                 await asyncio.sleep(pause_s)
             self._report(_conflict_warning(address, corrections_s))
             arrived.set()
-            for pause_s in _pauses(POLL_INTERVALS_S):
+            for pause_s in _pauses(ROUTING_POLL_INTERVALS_S):
                 await asyncio.sleep(pause_s)
                 corrections_s = [at_s for at_s in corrections_s if clock.time() - at_s < REASSIGN_WINDOW_S]
                 try:

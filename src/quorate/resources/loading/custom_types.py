@@ -35,8 +35,8 @@ from quorate.runtime.process_setup import quorate_environment
 from quorate.sdk.resource_type import ResourceType
 
 ENTRY_POINT_GROUP: Final = "quorate.types"
-LOAD_TIMEOUT_S: Final = 10.0
-LOAD_RETRY_DELAY_S: Final = 60.0
+TYPE_LOAD_TIMEOUT_S: Final = 10.0
+TYPE_LOAD_RETRY_DELAY_S: Final = 60.0
 """Seconds before retrying a type whose load timed out. The machine may have been busy."""
 
 _CLASS: Final = re.compile(r"[\w.]{1,200}:\w{1,100}")
@@ -98,7 +98,7 @@ def load_type(name: str) -> type[ResourceType]:
     A type file is reloaded if it has changed. A package is loaded only once per process.
     """
     location = _locate(name)
-    return load_type_from(location, _mtime_ns(location))
+    return load_type_class(location, _mtime_ns(location))
 
 
 def read_manifest(name: str) -> Manifest:
@@ -108,13 +108,13 @@ def read_manifest(name: str) -> Manifest:
     """
     location = _locate(name)
     version = f"{location} {_mtime_ns(location)} {_package_version(name)}"
-    timed_out = TypeLoadError(f"{location} was not loaded within {LOAD_TIMEOUT_S:g} s, or terminated the process")
+    timed_out = TypeLoadError(f"{location} was not loaded within {TYPE_LOAD_TIMEOUT_S:g} s, or terminated the process")
     if time.monotonic() < _retry_at_s.get((name, version), 0.0):
         raise timed_out
     try:
         result = _read_cached(name, version)
     except _NoResponse:
-        _retry_at_s[name, version] = time.monotonic() + LOAD_RETRY_DELAY_S
+        _retry_at_s[name, version] = time.monotonic() + TYPE_LOAD_RETRY_DELAY_S
         raise timed_out from None
     if result.manifest is None:
         raise TypeLoadError(result.problem)
@@ -126,7 +126,7 @@ def read_manifest_from_source(name: str, code: str) -> Manifest:
     try:
         result = _run_reader(name, "-", code=code.encode())
     except _NoResponse:
-        raise TypeLoadError(f"it was not loaded within {LOAD_TIMEOUT_S:g} s, or terminated the process") from None
+        raise TypeLoadError(f"it was not loaded within {TYPE_LOAD_TIMEOUT_S:g} s, or terminated the process") from None
     if result.manifest is None:
         raise TypeLoadError(result.problem)
     return result.manifest
@@ -179,7 +179,7 @@ def _mtime_ns(location: Path | str) -> int:
 
 
 @functools.cache
-def load_type_from(location: Path | str, mtime_ns: int = 0) -> type[ResourceType]:
+def load_type_class(location: Path | str, mtime_ns: int = 0) -> type[ResourceType]:
     """Load the class of a type from a file or from the import path `module:Class`. May raise TypeLoadError.
 
     `mtime_ns` is only part of the cache key, so that a changed file is reloaded.
@@ -253,7 +253,9 @@ def _read_cached(name: str, version: str) -> ManifestResult:
 def _run_reader(*arguments: str, code: bytes = b"") -> ManifestResult:
     argv = python_module_argv("quorate.resources.loading.manifest_reader", *arguments)
     text = (
-        ChildProgram(argv, timeout_s=LOAD_TIMEOUT_S, input=code, errors="dropped", environment=quorate_environment())
+        ChildProgram(
+            argv, timeout_s=TYPE_LOAD_TIMEOUT_S, input=code, errors="dropped", environment=quorate_environment()
+        )
         .run_blocking()
         .output
     )

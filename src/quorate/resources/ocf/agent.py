@@ -27,7 +27,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from quorate.model.resources.agents import OCF_TYPE_PREFIX, ocf_instance_name, unsupported_agent_reason
-from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyKind, PropertyValue
+from quorate.model.resources.properties import PropertyApplyMode, PropertyDefinition, PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import Manifest, PropertyRejection
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.resources.ocf import metadata as ocf_metadata
@@ -74,7 +74,7 @@ VALIDATE_IGNORED_EXIT_CODES: Final = frozenset({None, 3})
 AGENTS_WITH_BROKEN_VALIDATE: Final = frozenset({"heartbeat:nginx"})
 """The agents that reject their own defaults with exit code 2, although the service starts with them."""
 
-REPLICATION_PARAMETERS: Final = {"heartbeat:pgsql": "rep_mode", "heartbeat:mysql": "replication_user"}
+REPLICATION_PARAM_BY_AGENT: Final = {"heartbeat:pgsql": "rep_mode", "heartbeat:mysql": "replication_user"}
 """The parameter that makes each of these agents expect replicas on other nodes."""
 
 MAX_EXIT_REASONS: Final = 3
@@ -358,7 +358,7 @@ class OcfAgent(SandboxedService):
 
         The error says whether it applies to all nodes (a bad parameter) or only to this one (such as a missing binary).
         """
-        parameter = REPLICATION_PARAMETERS.get(f"{cls.provider}:{cls.agent}", "")
+        parameter = REPLICATION_PARAM_BY_AGENT.get(f"{cls.provider}:{cls.agent}", "")
         if values.get(parameter) not in (None, "", "none"):
             reason = f"with {parameter}, the agent needs instances on several nodes, and Quorate would run one instance"
             return PropertyRejection(reason=reason, everywhere=True)
@@ -443,7 +443,7 @@ def _timeout_property(action: str, proposed_ms: int) -> PropertyDefinition:
         default=min(max(proposed_ms, 100), MAX_ACTION_TIMEOUT_MS),
         minimum=100,
         maximum=MAX_ACTION_TIMEOUT_MS,
-        takes_effect=ApplyTime.AT_ONCE,
+        takes_effect=PropertyApplyMode.AT_ONCE,
         words=f"longest time for a call of the agent with `{action}`; after it, the call has failed",
     )
 

@@ -35,7 +35,7 @@ from quorate.resources.ocf.agent import (
     failure_message,
 )
 from quorate.resources.ocf.metadata import AgentLoadError
-from quorate.resources.progress import wait_with_progress, with_timeout
+from quorate.resources.progress import await_with_timeout, wait_with_progress
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError
@@ -52,7 +52,7 @@ ROLE_QUERY_INTERVAL_S: Final = 3.0
 REPLICATION_START_TIMEOUT_S: Final = 60.0
 SCORE_INFINITY: Final = 1_000_000
 """The promotion score that agents write as INFINITY."""
-EMPTY_NOTIFY_LIST: Final = " "
+EMPTY_NOTIFY_ENV_VALUE: Final = " "
 """What Pacemaker passes for an empty list. Agents compare against this string."""
 
 
@@ -110,7 +110,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
     async def rebuild(self, primary: Replica) -> None:
         """Follow the primary, and wait until the agent permits a promotion of this replica."""
         await self.stand_by(primary)
-        following = with_timeout(REPLICATION_START_TIMEOUT_S, self._follows.wait())
+        following = await_with_timeout(REPLICATION_START_TIMEOUT_S, self._follows.wait())
         try:
             await wait_with_progress(self.context, "waiting until the replica follows the primary", following)
         except TimeoutError:
@@ -391,6 +391,6 @@ def notify_variables(roles: CloneRoles, resource: str, *, notify: bool) -> Mappi
     if notify:
         variables |= {"CRM_meta_notify_type": "post", "CRM_meta_notify_operation": "promote"}
     for role, names in nodes.items():
-        variables[f"CRM_meta_notify_{role}_uname"] = " ".join(names) or EMPTY_NOTIFY_LIST
-        variables[f"CRM_meta_notify_{role}_resource"] = " ".join(resource for _ in names) or EMPTY_NOTIFY_LIST
+        variables[f"CRM_meta_notify_{role}_uname"] = " ".join(names) or EMPTY_NOTIFY_ENV_VALUE
+        variables[f"CRM_meta_notify_{role}_resource"] = " ".join(resource for _ in names) or EMPTY_NOTIFY_ENV_VALUE
     return variables

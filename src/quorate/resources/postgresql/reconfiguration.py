@@ -18,15 +18,15 @@ from quorate.resources.postgresql.replication.live_config import LiveConfigManag
 from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.resources.postgresql.server.statements import PENDING_RESTART_QUERY
-from quorate.resources.postgresql.validation import dry_run_command, parse_dry_run, static_errors
-from quorate.runtime.clock import running_time_s
+from quorate.resources.postgresql.validation import dry_run_command, parse_dry_run, static_settings_errors
+from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 PROPERTIES_NEEDING_RESTART: Final = ("data_directory", "bin_directory", "user", "port", "logical_replication")
 UPGRADE_RESTART_REASON: Final = "the newly installed PostgreSQL"
-RETRY_INTERVAL_S: Final = 10.0
+RECONFIGURE_RETRY_DELAY_S: Final = 10.0
 """The delay before rejected values are tried again. A missing file may have been added."""
-POLL_INTERVAL_S: Final = 5.0
+CONFIG_POLL_INTERVAL_S: Final = 5.0
 """The polling interval for changes made outside the cluster: ALTER SYSTEM and package upgrades."""
 STATE_FILE_TIMEOUT_S: Final = 2.0
 
@@ -46,7 +46,7 @@ def _for_start(settings: Settings) -> _ForStart:
     return settings.settings, settings.preload
 
 
-def split_reloadable(running: Settings, wanted: Settings) -> tuple[Settings, tuple[str, ...]]:
+def split_reloadable_settings(running: Settings, wanted: Settings) -> tuple[Settings, tuple[str, ...]]:
     """Return the part of `wanted` that a reload can apply, and the names of the settings that need a restart."""
     old, new = (
         {k: v for k, v in one.parameters.items() if k.lower() in TLS_SETTINGS_NEEDING_RESTART}
@@ -97,7 +97,12 @@ class Reconfigurer:
             await self._load_state()
         if self._working is None or not self.problem or wanted != self._tried:
             self._working, self.problem = wanted, ""
-        self.pending, self._tried, self._due_s, self.start_fault = (), wanted, running_time_s() + POLL_INTERVAL_S, ""
+        self.pending, self._tried, self._due_s, self.start_fault = (
+            (),
+            wanted,
+            unfrozen_time_s() + CONFIG_POLL_INTERVAL_S,
+            "",
+        )
         last, new = self._starting, _for_start(self._working)
         if self._server.start_result == "answered":
             self._started = last
@@ -121,7 +126,7 @@ class Reconfigurer:
         if self._server.start_result == "answered":
             self._started = self._starting
         await self._save_state()
-        if wanted == self._tried and running_time_s() < self._due_s:
+        if wanted == self._tried and unfrozen_time_s() < self._due_s:
             return
         if self._tried is not None and _for_start(wanted) != _for_start(self._tried):
             self.start_fault = ""
@@ -129,9 +134,12 @@ class Reconfigurer:
             await self._load(wanted)
         else:
             self.problem = ""
-        self._tried, self._due_s = wanted, running_time_s() + (RETRY_INTERVAL_S if self.problem else POLL_INTERVAL_S)
+        self._tried, self._due_s = (
+            wanted,
+            unfrozen_time_s() + (RECONFIGURE_RETRY_DELAY_S if self.problem else CONFIG_POLL_INTERVAL_S),
+        )
         names = {name for (name,) in await self._server.query(PENDING_RESTART_QUERY)}
-        names.update(split_reloadable(self._server.settings, self._working or wanted)[1])
+        names.update(split_reloadable_settings(self._server.settings, self._working or wanted)[1])
         is_replaced = await self._directories.binary_identity() != self._program
         self.pending = (*sorted(names), *(UPGRADE_RESTART_REASON,) * is_replaced)
 
@@ -160,9 +168,11 @@ class Reconfigurer:
     async def _load(self, wanted: Settings) -> None:
         tried = replace(wanted, data_directory=self._server.settings.data_directory)
         argv, environment = dry_run_command(tried, Path(self._server.binary))
-        fault = static_errors(tried) or parse_dry_run((await self._server.run(*argv, environment=environment)).output)
+        fault = static_settings_errors(tried) or parse_dry_run(
+            (await self._server.run(*argv, environment=environment)).output
+        )
         self.problem = fault and f"it keeps its previous settings, because PostgreSQL refuses the new ones: {fault}"
         if not fault:
-            self._server.settings, _ = split_reloadable(self._server.settings, wanted)
+            self._server.settings, _ = split_reloadable_settings(self._server.settings, wanted)
             await self._setting.load_properties()
             self._working = wanted

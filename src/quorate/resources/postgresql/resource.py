@@ -40,13 +40,18 @@ from quorate.resources.postgresql.server.crash import find_crash_in_log
 from quorate.resources.postgresql.server.directories import DirectoryManager, data_version
 from quorate.resources.postgresql.server.disk_check import DiskWriteChecker
 from quorate.resources.postgresql.server.full_disk import FullDiskPolicy
-from quorate.resources.postgresql.server.postmaster import REPLICATION_CONNINFO, STANDBY_MARKER, Server, server_ports
+from quorate.resources.postgresql.server.postmaster import (
+    REPLICATION_CONNINFO,
+    STANDBY_MARKER,
+    Server,
+    postgres_port_checker,
+)
 from quorate.resources.postgresql.server.session import QueryFailed
 from quorate.resources.postgresql.server.wal_end import WalInspector
 from quorate.resources.postgresql.validation import validate_properties
 from quorate.resources.program_checks import check_program
 from quorate.resources.progress import report_waiting, wait_with_progress
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
@@ -59,7 +64,7 @@ IS_ALIVE_TIMEOUT_S: Final = 3.0
 """How long a new connection may wait for the first response, in the looks-alive and is-alive checks.
 
 With seven runnable processes per CPU, a server needed at most 0.3 s."""
-FOLLOW_RETRY_INTERVAL_S: Final = 0.01
+FOLLOW_PRIMARY_RETRY_DELAY_S: Final = 0.01
 SLOT_CHECK_INTERVAL_S: Final = 10.0
 PREPARE_PROMOTION_SCRIPT: Final = read_script(__file__, "before-promotion", STANDBY_MARK=STANDBY_MARKER)
 
@@ -86,7 +91,7 @@ class Postgresql(ReplicatedType):
         values = await validate_properties(settings, server)
         return (
             *check_program("bin_directory", str(server), settings.user),
-            await server_ports(settings).node_check(),
+            await postgres_port_checker(settings).node_check(),
             *values,
         )
 
@@ -115,7 +120,7 @@ class Postgresql(ReplicatedType):
         self._disk_check = DiskWriteChecker(self.context, self._server)
         self._reconfigurer = Reconfigurer(self._directories, self._server, self._config, lambda: self.own_file)
         self._slots = SlotManager(self.context, self._server)
-        self._stall = StallDetector(running_time_s())
+        self._stall = StallDetector(unfrozen_time_s())
         self._slot_problem, self._slots_due_s = "", 0.0
         self._is_primary = self._is_standby = False
         self._is_sealed = False
@@ -214,7 +219,9 @@ class Postgresql(ReplicatedType):
         await self.offline()
         await self._backups.before_rebuild()
         await self._server.require_unused(self.read_settings(Settings))
-        await server_ports(self.read_settings(Settings)).require_free()  # otherwise every rebuild would be wasted
+        await postgres_port_checker(
+            self.read_settings(Settings)
+        ).require_free()  # otherwise every rebuild would be wasted
         await self._discard_previous_data(primary)
         settings = await self._reload_settings()
         await self._config.write()
@@ -236,7 +243,7 @@ class Postgresql(ReplicatedType):
 
     def _begin_to_follow(self, primary: Replica | None) -> None:
         self._followed, self._fits, self._streams = primary, True, False
-        self._stall, self._slot_problem, self._slots_due_s = StallDetector(running_time_s()), "", 0.0
+        self._stall, self._slot_problem, self._slots_due_s = StallDetector(unfrozen_time_s()), "", 0.0
 
     async def _wait_until_consistent(self, primary: Replica) -> None:
         while True:
@@ -265,7 +272,7 @@ class Postgresql(ReplicatedType):
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(STANDBY_READY_TIMEOUT_S):
                 while not await self._follow():  # noqa: ASYNC110 - other machines decide when it ends
-                    await asyncio.sleep(FOLLOW_RETRY_INTERVAL_S)
+                    await asyncio.sleep(FOLLOW_PRIMARY_RETRY_DELAY_S)
 
     @property
     def _has_other_port(self) -> bool:
@@ -342,13 +349,13 @@ class Postgresql(ReplicatedType):
         is_current = self._streams and self._logins.is_current(self._config.current.login)
         if self._fits and self._followed is not None and not is_current:
             await self._follow()  # the primary may have removed needed WAL, or the keys were rotated
-        elif self._followed is not None and self._server.syncs_slots and running_time_s() >= self._slots_due_s:
-            self._slots_due_s = running_time_s() + SLOT_CHECK_INTERVAL_S
+        elif self._followed is not None and self._server.syncs_slots and unfrozen_time_s() >= self._slots_due_s:
+            self._slots_due_s = unfrozen_time_s() + SLOT_CHECK_INTERVAL_S
             with contextlib.suppress(QueryFailed):
                 self._slot_problem = await self._slots.unsynced_slots(
                     await self._rebuilder.failover_slots(self._followed)
                 )
-        if self._followed is not None and self._stall.needs_rebuild(self._rebuilder.query_error, running_time_s()):
+        if self._followed is not None and self._stall.needs_rebuild(self._rebuilder.query_error, unfrozen_time_s()):
             self._fits = False
         return self._fits
 
@@ -420,7 +427,7 @@ class Postgresql(ReplicatedType):
         if state is None:
             return None
         self._streams, self._start_problem = state.is_streaming, ""
-        self._stall.record(state, running_time_s())
+        self._stall.record(state, unfrozen_time_s())
         self._sealed_at = state.position if self._is_sealed else None
         return state.position
 
@@ -555,7 +562,7 @@ class Postgresql(ReplicatedType):
         if self._is_primary:
             return replace(details, lags=self._sync_standbys.lags.by_node)
         follows = self._is_standby and self._followed is not None and self._fits
-        stall = self._stall.reason(self._rebuilder.query_error, running_time_s()) if follows else ""
+        stall = self._stall.reason(self._rebuilder.query_error, unfrozen_time_s()) if follows else ""
         if self._rebuilder.progress and not self._is_standby:  # a rebuild waits for the primary too
             stall = self._rebuilder.query_error
         fault = self._reconfigurer.start_fault

@@ -64,7 +64,7 @@ def dry_run_command(settings: Settings, server: Path) -> tuple[tuple[str, ...], 
     return shell_command(DRY_RUN_SCRIPT, str(server), settings.data_directory, *options), environment
 
 
-def static_errors(settings: Settings) -> str:
+def static_settings_errors(settings: Settings) -> str:
     """Return the errors in the settings that a dry run cannot detect, such as too few WAL senders, or "" if none."""
     given, faults = {name.lower(): value for name, value in settings.parameters.items()}, list[str]()
     for name, minimum in _MINIMUMS.items():
@@ -115,7 +115,7 @@ async def validate_properties(settings: Settings, server: Path) -> tuple[NodeChe
         result = await program.run()
         return result.status == 0, result.output.decode(errors="replace")
 
-    fault = static_errors(settings) or parse_dry_run((await run(*argv))[1])
+    fault = static_settings_errors(settings) or parse_dry_run((await run(*argv))[1])
     if settings.initdb_options and not fault:  # with --show, initdb only parses its options
         works, output = await run(str(server.with_name("initdb")), *settings.initdb_options, "--show", "--pgdata=/")
         fault = "" if works else output.partition("\n")[0].removeprefix(f"{server.parent}/")

@@ -24,8 +24,8 @@ RUN_DIRECTORY: Final = Path("/run/quorate/redis")
 """The parent of one directory per resource. Root owns it, so the server's user cannot plant a symlink there."""
 DISK_TIMEOUT_S: Final = 5.0
 
-CLUSTER_USER: Final = "quorate"
-REPLICA_USER: Final = "quorate_replica"
+QUORATE_ACL_USER: Final = "quorate"
+REPLICA_ACL_USER: Final = "quorate_replica"
 REPLICATION_COMMANDS: Final = ("psync", "replconf")
 """The commands that a replica needs to replicate from its primary."""
 ALLOWED_ADMIN_COMMANDS: Final = (
@@ -54,8 +54,8 @@ def acl_lines(
     exceptions = (*(f"+{command}" for command in allowed), *(f"-{command}" for command in denied))
     users = {
         "default": (*password_rules(clients), "~* &* +@all -@admin", *exceptions),
-        CLUSTER_USER: (*password_rules(cluster), "~* &* +@all"),
-        REPLICA_USER: (
+        QUORATE_ACL_USER: (*password_rules(cluster), "~* &* +@all"),
+        REPLICA_ACL_USER: (
             *password_rules(*replicas),
             "+ping +info +fcall_ro",
             *(f"+{one}" for one in REPLICATION_COMMANDS),

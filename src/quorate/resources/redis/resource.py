@@ -21,10 +21,10 @@ from quorate.resources.existing_data import foreign_database_error, no_data_erro
 from quorate.resources.program_checks import check_program
 from quorate.resources.progress import wait_with_progress
 from quorate.resources.redis.manifest import MANIFEST, Settings
-from quorate.resources.redis.server import FUNCTION_MISSING_ERROR, CommandFailed, Server, server_ports
+from quorate.resources.redis.server import FUNCTION_MISSING_ERROR, CommandFailed, Server, redis_port_checker
 from quorate.resources.redis.state import RedisState
 from quorate.resources.redis.tls_migration import TlsMigration
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceProblem
@@ -44,7 +44,7 @@ class Redis(ReplicatedType):
         """Check that this node has Redis or Valkey, its user, and free ports."""
         program = next(filter(shutil.which, ("redis-server", "valkey-server")), "redis-server")
         settings = self.read_settings(Settings)
-        return *check_program("type", program, settings.user), await server_ports(settings).node_check()
+        return *check_program("type", program, settings.user), await redis_port_checker(settings).node_check()
 
     @override
     async def open(self) -> None:
@@ -152,13 +152,13 @@ class Redis(ReplicatedType):
         if is_unknown and "keys=" in await self._send("INFO", "keyspace"):
             await self._refuse_overwrite()
         await self._send_primary(primary)
-        self._followed, self._connected_s = primary, running_time_s()
+        self._followed, self._connected_s = primary, unfrozen_time_s()
 
     @override
     def details(self) -> ReplicaDetails:
         """Return the replica's status details, including a warning if its primary has been unreachable for a while."""
         primary = self._followed if self._is_standby else None
-        if primary is None or running_time_s() - self._connected_s < CONNECT_STALL_TIMEOUT_S:
+        if primary is None or unfrozen_time_s() - self._connected_s < CONNECT_STALL_TIMEOUT_S:
             return ReplicaDetails()
         place = f"{primary.node} ({primary.address}, port {self._server.settings.tls_port})"
         return ReplicaDetails(stall=f"it cannot reach the primary on {place}")
@@ -182,7 +182,7 @@ class Redis(ReplicatedType):
         """Renew the credentials, and switch plaintext replication to TLS. Errors are recorded, not raised."""
         server, primary = self._server, self._followed
         if primary is not None and await self._is_connected(state):
-            self._connected_s = running_time_s()
+            self._connected_s = unfrozen_time_s()
         try:
             await server.renew_credentials()
             if self._is_primary:

@@ -8,31 +8,37 @@ import secrets
 from collections.abc import Callable
 from typing import Final
 
-from quorate.resources.existing_data import require_no_server
+from quorate.resources.existing_data import require_no_unmanaged_server
 from quorate.resources.packages import install_hint
-from quorate.resources.progress import wait_with_progress, with_timeout
+from quorate.resources.progress import await_with_timeout, wait_with_progress
 from quorate.resources.redis.access import (
-    CLUSTER_USER,
-    REPLICA_USER,
+    QUORATE_ACL_USER,
+    REPLICA_ACL_USER,
     REPLICATION_COMMANDS,
     CredentialFiles,
     acl_lines,
     password_rules,
 )
 from quorate.resources.redis.manifest import Settings
-from quorate.resources.redis.state import INFO_COMMAND, READ_STATE_COMMAND, RedisState, infer_lost_state, parse_state
-from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker
+from quorate.resources.redis.state import (
+    INFO_COMMAND,
+    READ_STATE_COMMAND,
+    RedisState,
+    estimate_deleted_state,
+    parse_state,
+)
+from quorate.resources.server_ports import IPV4_WILDCARD, IPV6_WILDCARD, PortChecker
 from quorate.resources.server_processes import REDIS_DATASET_ID_FILE, ServerSearchKey
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Context, ResourceFailed
 
-PROGRAM_TIMEOUT_MS: Final = 10_000
+HELPER_COMMAND_TIMEOUT_MS: Final = 10_000
 STOP_TIMEOUT_S: Final = 30.0
 """The timeout for a graceful stop. Redis itself waits up to 10 s for its replicas to catch up."""
-MIN_POLL_INTERVAL_S: Final = 0.02
-MAX_POLL_INTERVAL_S: Final = 0.5
+MIN_START_POLL_INTERVAL_S: Final = 0.02
+MAX_SERVER_POLL_INTERVAL_S: Final = 0.5
 SCRIPT_KILL_ATTEMPTS: Final = 10
 DUMMY_PRIMARY_ADDRESS: Final = ("127.0.0.1", "0")
 """An address that no server can have. A replica of it receives no changes, and accepts no writes from clients."""
@@ -129,11 +135,13 @@ class Server:
     async def start(self) -> None:
         """Start the server as a replica without a primary, and wait until it has loaded its data."""
         await self.kill()
-        self._ports = server_ports(self.settings)
+        self._ports = redis_port_checker(self.settings)
         try:
             await self._ports.require_free()
         finally:  # if a server with our data has the port, that error wins: it is no reason for a failover
-            await require_no_server(ServerSearchKey("redis", self.settings.data_directory, self.settings.user))
+            await require_no_unmanaged_server(
+                ServerSearchKey("redis", self.settings.data_directory, self.settings.user)
+            )
         self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
         self._known, self._written_identity = None, ""
         self.is_secured, self.follows_plaintext = await self._prepare(), False
@@ -176,7 +184,7 @@ class Server:
         return result.exit_code == 0
 
     async def _wait_until_ready(self) -> None:
-        interval_s = MIN_POLL_INTERVAL_S
+        interval_s = MIN_START_POLL_INTERVAL_S
         while True:
             with contextlib.suppress(CommandFailed):  # with some settings, a replica without a primary rejects PING
                 if "loading:0" in (await self.send("INFO", "persistence")).split():
@@ -184,7 +192,7 @@ class Server:
             if not self._runs:
                 raise ResourceFailed("Redis exited during its start; its messages are in the cluster log")
             await asyncio.sleep(interval_s)
-            interval_s = min(interval_s * 1.2, MAX_POLL_INTERVAL_S)
+            interval_s = min(interval_s * 1.2, MAX_SERVER_POLL_INTERVAL_S)
 
     def _configuration(self, credentials: Credentials) -> str:
         own, files = self.settings, self.files
@@ -205,7 +213,7 @@ class Server:
             f"tls-cert-file {files.certificate_file}",
             f"tls-key-file {files.certificate_file}",
         ]
-        lines += [f"masteruser {REPLICA_USER}", f"masterauth {credentials.passwords[0]}"]
+        lines += [f"masteruser {REPLICA_ACL_USER}", f"masterauth {credentials.passwords[0]}"]
         lines += [f"replica-announce-port {own.port}"]  # clients that discover replicas cannot use the TLS port
         lines += ["appendonly yes", 'save ""', "repl-diskless-sync-delay 0"]
         lines += [f"replicaof {' '.join(DUMMY_PRIMARY_ADDRESS)}", f"replica-announce-ip {_quoted(self._context.node)}"]
@@ -219,7 +227,7 @@ class Server:
 
     async def _current_credentials(self) -> Credentials:
         try:
-            return await self._context.authority.credentials(REPLICA_USER)
+            return await self._context.authority.credentials(REPLICA_ACL_USER)
         except NoCredentials as problem:
             raise ResourceFailed(str(problem)) from problem
 
@@ -232,12 +240,12 @@ class Server:
         await self.send(
             "CONFIG", "SET", "tls-cert-file", self.files.certificate_file
         )  # makes Redis reload all its TLS files
-        await self.send("ACL", "SETUSER", REPLICA_USER, *password_rules(*current.passwords))
+        await self.send("ACL", "SETUSER", REPLICA_ACL_USER, *password_rules(*current.passwords))
         if not self.follows_plaintext:
             await self.send("CONFIG", "SET", "masterauth", secret=current.passwords[0])
         if not set(previous.issuers) <= set(current.issuers):
             # An evicted node may be connected. Redis does not identify the peer, so force all links to reconnect.
-            await self.send("CLIENT", "KILL", "USER", REPLICA_USER)
+            await self.send("CLIENT", "KILL", "USER", REPLICA_ACL_USER)
             await self.send("CLIENT", "KILL", "TYPE", "master")
         self._credentials = current
 
@@ -264,7 +272,12 @@ class Server:
             await self.send(
                 "REPLICAOF", *DUMMY_PRIMARY_ADDRESS
             )  # so that no connection uses one mode's password in the other mode
-            options = ("tls-replication", "no" if plaintext else "yes", "masteruser", "" if plaintext else REPLICA_USER)
+            options = (
+                "tls-replication",
+                "no" if plaintext else "yes",
+                "masteruser",
+                "" if plaintext else REPLICA_ACL_USER,
+            )
             password = self._started_with if plaintext else self._credentials.passwords[0]
             await self.send("CONFIG", "SET", *options, "masterauth", secret=password)
             self.follows_plaintext = plaintext
@@ -278,7 +291,7 @@ class Server:
             options, password = ["-p", str(self.settings.port)], self._started_with
         else:
             options, password = (
-                ["-p", str(self.settings.tls_port), "--user", REPLICA_USER],
+                ["-p", str(self.settings.tls_port), "--user", REPLICA_ACL_USER],
                 self._credentials.passwords[0],
             )
             options += [
@@ -297,7 +310,7 @@ class Server:
 
         Raise CommandFailed if there is no reply, or if it is an error.
         """
-        options = ("-s", SOCKET_FILE, "--user", CLUSTER_USER, *(("-x",) if secret else ()))
+        options = ("-s", SOCKET_FILE, "--user", QUORATE_ACL_USER, *(("-x",) if secret else ()))
         return await self._run_client((*options, *command), self._own_password, secret)
 
     async def _run_client(self, arguments: tuple[str, ...], password: str, secret: str = "") -> str:
@@ -334,7 +347,7 @@ class Server:
 
     async def _lost_state(self) -> RedisState | None:
         noted = await self._call(shell_command(READ_DATASET_ID_SCRIPT, self.settings.data_directory))
-        return infer_lost_state(await self.send(*INFO_COMMAND), self._known, noted.output.strip())
+        return estimate_deleted_state(await self.send(*INFO_COMMAND), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:
         """Store the dataset id and version in Redis, even if `maxmemory` blocks writes. May raise CommandFailed."""
@@ -363,7 +376,7 @@ class Server:
         if not self._runs:
             return True
         self._runs = False
-        ended = with_timeout(STOP_TIMEOUT_S, self._shut_down())
+        ended = await_with_timeout(STOP_TIMEOUT_S, self._shut_down())
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:
@@ -381,7 +394,7 @@ class Server:
                 if str(problem) != refusal:
                     self._context.log(f"Redis does not stop yet: {problem}", level="warning")
                 refusal = str(problem)
-                await asyncio.sleep(MAX_POLL_INTERVAL_S)
+                await asyncio.sleep(MAX_SERVER_POLL_INTERVAL_S)
             else:
                 await self._ended.wait()
 
@@ -399,7 +412,7 @@ class Server:
         try:
             if self._sandbox is None:
                 self._sandbox = await self._context.processes.open_sandbox(self._on_empty)
-            return await self._sandbox.call(program, limit_ms=PROGRAM_TIMEOUT_MS)
+            return await self._sandbox.call(program, limit_ms=HELPER_COMMAND_TIMEOUT_MS)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
 
@@ -410,10 +423,10 @@ class Server:
             self._on_end()
 
 
-def server_ports(settings: Settings) -> PortChecker:
+def redis_port_checker(settings: Settings) -> PortChecker:
     """Return a checker for the addresses and ports on which the server must listen."""
     words = [word for entry in settings.listen_addresses for word in entry.split()]
-    wildcards = {"*": ALL_IPV4, "::*": ALL_IPV6}
+    wildcards = {"*": IPV4_WILDCARD, "::*": IPV6_WILDCARD}
     hosts = {word: wildcards.get(word.removeprefix("-"), word.removeprefix("-")) for word in words}
     optional = (host for word, host in hosts.items() if word.startswith("-"))
     return PortChecker(hosts.values(), settings.port, settings.tls_port, one_per_name=True, optional=optional)

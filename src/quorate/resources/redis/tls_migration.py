@@ -11,11 +11,11 @@ import asyncio
 from typing import Final
 
 from quorate.resources.redis.server import Server
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 
 PLAINTEXT_GRACE_PERIOD_S: Final = 60.0
 """How long a primary waits for release 2 replicas, after its start or after the last one has left."""
-CONNECTION_TIMEOUT_S: Final = 0.5
+PORT_PROBE_TIMEOUT_S: Final = 0.5
 
 
 class TlsMigration:
@@ -39,7 +39,7 @@ class TlsMigration:
 
     def restart_grace_period(self) -> None:
         """Restart the period in which a new primary still accepts replicas that connect without TLS."""
-        self._needed_s, self.plaintext_replicas = running_time_s(), 0
+        self._needed_s, self.plaintext_replicas = unfrozen_time_s(), 0
 
     async def check_primary(self) -> None:
         """On the primary, require TLS once no replica has used plaintext for a minute. May raise CommandFailed."""
@@ -48,14 +48,14 @@ class TlsMigration:
         replicas = await self._server.send("CLIENT", "LIST", "TYPE", "replica")
         self.plaintext_replicas = replicas.split().count("user=default")
         if self.plaintext_replicas:
-            self._needed_s = running_time_s()
-        elif running_time_s() >= self._needed_s + PLAINTEXT_GRACE_PERIOD_S:
+            self._needed_s = unfrozen_time_s()
+        elif unfrozen_time_s() >= self._needed_s + PLAINTEXT_GRACE_PERIOD_S:
             await self._server.require_tls_replication()
 
 
 async def _accepts(address: str, port: int) -> bool:
     try:
-        async with asyncio.timeout(CONNECTION_TIMEOUT_S):
+        async with asyncio.timeout(PORT_PROBE_TIMEOUT_S):
             _, writer = await asyncio.open_connection(address, port)
     except OSError:
         return False

@@ -12,7 +12,7 @@ from quorate.model.base import LocalValue, Value, field
 from quorate.model.text.amounts import format_size
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
-BLOCK_BYTES: Final = 4096
+DRBD_BLOCK_BYTES: Final = 4096
 _HEADER: Final = struct.Struct(">7Q2I")
 """The size in sectors, four UUIDs, the device UUID, an unused field, the flags and the magic number."""
 _MAGIC_NUMBERS: Final = (0x8374026B, 0x8374026C)
@@ -57,8 +57,8 @@ class DiskContent(LocalValue, kw_only=True):
     @property
     def usable_bytes(self) -> int:
         """Return the disk's size minus the space that DRBD's metadata needs."""
-        whole = self.size_bytes // BLOCK_BYTES
-        return (whole - -(-whole // (8 * BLOCK_BYTES)) - 9) * BLOCK_BYTES
+        whole = self.size_bytes // DRBD_BLOCK_BYTES
+        return (whole - -(-whole // (8 * DRBD_BLOCK_BYTES)) - 9) * DRBD_BLOCK_BYTES
 
     @property
     def is_empty(self) -> bool:

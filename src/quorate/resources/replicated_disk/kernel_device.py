@@ -24,7 +24,7 @@ from quorate.model.resources.replicated_disks import drbd_device_path
 from quorate.resources.packages import install_hint
 from quorate.resources.progress import wait_with_progress
 from quorate.resources.replicated_disk import connection
-from quorate.resources.replicated_disk.content import BLOCK_BYTES, DiskContent, DrbdMetadata, parse_metadata
+from quorate.resources.replicated_disk.content import DRBD_BLOCK_BYTES, DiskContent, DrbdMetadata, parse_metadata
 from quorate.resources.replicated_disk.device import DrbdDevice, PersistedReplicaState
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import DiskPosition
@@ -34,8 +34,8 @@ from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
-PROGRAM_TIMEOUT_S: Final = 60.0
-SLOW_OPERATION_TIMEOUT_S: Final = 3600.0
+DRBD_COMMAND_TIMEOUT_S: Final = 60.0
+DISK_SETUP_TIMEOUT_S: Final = 3600.0
 USERMODE_HELPER: Final = Path("/sys/module/drbd/parameters/usermode_helper")
 DISK_FAILED_MARKER, STATE_FILE_SYMLINK = drbd.DISK_FAILED_MARKER, "note"
 """After a disk error, the handler creates the marker `DISK_FAILED_MARKER`, and truncates the file to which
@@ -194,7 +194,7 @@ class KernelDrbdDevice(DrbdDevice):
         if not self._is_own():  # a deleted resource had this minor number
             (self._markers / DISK_FAILED_MARKER).unlink(missing_ok=True)
         self.allow_standalone(False)
-        handler = drbd.MARKER_ROOT / "handler"
+        handler = drbd.DRBD_MARKER_DIRECTORY / "handler"
         for link, target in (
             (self._markers / STATE_FILE_SYMLINK, self._state_file),
             (handler, Path(__file__).with_name("handler")),
@@ -231,7 +231,7 @@ class KernelDrbdDevice(DrbdDevice):
     @override
     async def connect(self, own: str, peer: str, port: int, secret: str, *, discard_my_data: bool = False) -> None:
         addresses = [f"ipv6:[{one}]:{port}" if ":" in one else f"ipv4:{one}:{port}" for one in (own, peer)]
-        (self._markers / drbd.ADDRESSES_FILE).write_text(" ".join(addresses))
+        (self._markers / drbd.CONNECTION_ADDRESSES_FILE).write_text(" ".join(addresses))
         name, self._endpoints = drbd.resource_name(self._settings.minor), (own, peer, port)
         await _in_kernel(partial(connection.connect, name, self._endpoints, secret, discard_my_data=discard_my_data))
 
@@ -280,7 +280,7 @@ class KernelDrbdDevice(DrbdDevice):
 
     async def _run_long(self, *argv: str) -> None:
         await wait_with_progress(
-            self._context, f"waiting for {argv[0]}", run_program(*argv, timeout_s=SLOW_OPERATION_TIMEOUT_S)
+            self._context, f"waiting for {argv[0]}", run_program(*argv, timeout_s=DISK_SETUP_TIMEOUT_S)
         )
 
 
@@ -316,7 +316,7 @@ async def _in_kernel(work: Callable[[], None]) -> None:
 @cache
 def _disk_executor(disk: str) -> DiskExecutor:
     """Return the executor that runs a disk's I/O with a timeout, so a hung disk cannot block the process."""
-    return DiskExecutor(disk, PROGRAM_TIMEOUT_S)
+    return DiskExecutor(disk, DRBD_COMMAND_TIMEOUT_S)
 
 
 async def _on_disk(work: Callable[[str], T], disk: str) -> T:
@@ -336,14 +336,14 @@ def _read_size_and_metadata(disk: str, flags: int = 0) -> DiskContent:
     try:
         os.posix_fadvise(opened, 0, 0, os.POSIX_FADV_DONTNEED)
         size = os.lseek(opened, 0, os.SEEK_END)
-        with mmap.mmap(-1, BLOCK_BYTES) as block:
-            os.preadv(opened, [block], max(size // BLOCK_BYTES - 1, 0) * BLOCK_BYTES)
+        with mmap.mmap(-1, DRBD_BLOCK_BYTES) as block:
+            os.preadv(opened, [block], max(size // DRBD_BLOCK_BYTES - 1, 0) * DRBD_BLOCK_BYTES)
             return DiskContent(size_bytes=size, metadata=parse_metadata(block[:]))
     finally:
         os.close(opened)
 
 
-async def run_program(*argv: str, timeout_s: float = PROGRAM_TIMEOUT_S) -> str:
+async def run_program(*argv: str, timeout_s: float = DRBD_COMMAND_TIMEOUT_S) -> str:
     """Run a system program, and return its output. May raise ResourceProblem."""
     program, path = Path(argv[0]).name, {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     try:

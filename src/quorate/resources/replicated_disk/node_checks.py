@@ -41,16 +41,16 @@ async def check_node(context: Context, settings: Settings) -> tuple[NodeCheck, .
         content = await read_content(await context.mounts.find(settings.device))
     except (ResourceProblem, FacilityError) as problem:
         return (*checks, _check("disk_usable", "device", f"the disk {settings.device} can be used", str(problem)))
-    return (*checks, *content_checks(content, settings, context.node))
+    return (*checks, *check_disk_content(content, settings, context.node))
 
 
-def content_checks(content: DiskContent, settings: Settings, node: str) -> tuple[NodeCheck, ...]:
+def check_disk_content(content: DiskContent, settings: Settings, node: str) -> tuple[NodeCheck, ...]:
     """Check the backing disk's size and contents, and return the results."""
     words = f"the disk {settings.device} can be used"
     if content.size_bytes < MIN_DISK_BYTES:
         return (_check("disk_usable", "device", words, f"it is smaller than {format_size(MIN_DISK_BYTES)}"),)
     if settings.takes_over_from(node):
-        return (_check("disk_usable", "device", words, existing_data_error(content)),)
+        return (_check("disk_usable", "device", words, data_takeover_error(content)),)
     if settings.take_over_from:
         return (_check("disk_usable", "device", words, "" if content.metadata else disk_not_empty_error(content)),)
     size = NodeCheck(
@@ -63,7 +63,7 @@ def content_checks(content: DiskContent, settings: Settings, node: str) -> tuple
     return _check("disk_usable", "device", words, disk_not_empty_error(content)), size
 
 
-def existing_data_error(content: DiskContent) -> str:
+def data_takeover_error(content: DiskContent) -> str:
     """Return why the cluster cannot take over the existing DRBD data on a disk, or "" if it can."""
     if content.metadata is None:
         return "take_over_from names this node, but the disk has no internal metadata of DRBD 8.4"

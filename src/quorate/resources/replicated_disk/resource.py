@@ -26,7 +26,7 @@ from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import MembersDoNotFollow, Replica, ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
 
-POLL_INTERVAL_S: Final = 0.02
+PEER_POLL_INTERVAL_S: Final = 0.02
 PEER_CONNECT_TIMEOUT_S: Final = 5.0
 DEMOTE_ATTEMPTS: Final = 20
 """The number of demotion attempts. After each change of a device, udev opens it briefly."""
@@ -62,7 +62,7 @@ class ReplicatedDisk(DiskStandby):
                 raise CannotComeOnlineAnywhere(
                     f"take_over_from is {settings.take_over_from}, but no possible owner has this name; correct it"
                 )
-            if fault := node_checks.existing_data_error(content):
+            if fault := node_checks.data_takeover_error(content):
                 raise CannotComeOnlineHere(f"{settings.device} cannot be taken over: {fault}")
             await device.prepare(identity, keeps_data=True)
         else:
@@ -117,12 +117,12 @@ class ReplicatedDisk(DiskStandby):
     async def _connect_in_sync(self, position: DiskPosition) -> None:
         if (invitation := self._in_sync_offer(position)) is None:
             raise MembersDoNotFollow("the standby needs a resync first")
-        for _ in range(round(PEER_CONNECT_TIMEOUT_S / POLL_INTERVAL_S)):
+        for _ in range(round(PEER_CONNECT_TIMEOUT_S / PEER_POLL_INTERVAL_S)):
             await self._connect(invitation)
             if (status := self.device.status()) is not None and status.is_in_sync:
                 await self._invalidate_secret()
                 return
-            await self.device.sleep(POLL_INTERVAL_S)
+            await self.device.sleep(PEER_POLL_INTERVAL_S)
         await self.seal()
         raise MembersDoNotFollow(f"the standby has not connected within {PEER_CONNECT_TIMEOUT_S:g} s")
 

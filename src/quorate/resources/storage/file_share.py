@@ -19,14 +19,14 @@ from abc import abstractmethod
 from pathlib import Path
 from typing import ClassVar, Final
 
-from quorate.files.mounts import mount_of
+from quorate.files.mounts import find_containing_mount
 from quorate.files.paths import locate_file, write_file
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.resources.packages import install_hint
 from quorate.resources.sandboxed_service import SandboxedService
-from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker, bind_error
+from quorate.resources.server_ports import IPV4_WILDCARD, IPV6_WILDCARD, PortChecker, try_bind
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
@@ -40,10 +40,10 @@ RUN_DIRECTORY: Final = Path("/run/quorate/shares")
 
 Only root can enter it, because a user who can read one of Samba's files can lock it, and so block the server."""
 CONFIG_FILE: Final = "server.conf"
-DISK_TIMEOUT_S: Final = 30.0
-START_TIMEOUT_MS: Final = 60_000
+DISK_IO_TIMEOUT_S: Final = 30.0
+SERVER_START_TIMEOUT_MS: Final = 60_000
 STOP_GRACE_MS: Final = 5_000
-RESPONSE_TIMEOUT_S: Final = 5.0
+HEALTH_CHECK_TIMEOUT_S: Final = 5.0
 EXIT_COMMAND_NOT_FOUND: Final = 127
 
 START_SHARE_SCRIPT: Final = read_script(__file__, "start-share")
@@ -118,7 +118,7 @@ class FileShare(SandboxedService):
         await self._open_sandbox()
         assert self._sandbox is not None
         try:
-            result = await self._sandbox.call(program, limit_ms=START_TIMEOUT_MS)
+            result = await self._sandbox.call(program, limit_ms=SERVER_START_TIMEOUT_MS)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
         if result.exit_code == EXIT_COMMAND_NOT_FOUND:
@@ -166,12 +166,12 @@ class FileShare(SandboxedService):
 
     def _wanted_ports(self) -> PortChecker:
         host, port = self._endpoint
-        hosts = (host,) if self.context.properties["address"] else (ALL_IPV4, ALL_IPV6)
+        hosts = (host,) if self.context.properties["address"] else (IPV4_WILDCARD, IPV6_WILDCARD)
         return PortChecker(hosts, port, dual_stack=self.is_dual_stack)
 
     def _require_usable_address(self) -> None:
         host, port = self._endpoint
-        match bind_error(host if self.context.properties["address"] else ALL_IPV4, port):
+        match try_bind(host if self.context.properties["address"] else IPV4_WILDCARD, port):
             case 0:
                 return
             case errno.EADDRNOTAVAIL:
@@ -196,7 +196,7 @@ class FileShare(SandboxedService):
         if not self._has_address():
             return ""
         try:
-            async with asyncio.timeout(RESPONSE_TIMEOUT_S):
+            async with asyncio.timeout(HEALTH_CHECK_TIMEOUT_S):
                 reader, writer = await asyncio.open_connection(*self._endpoint)
                 try:
                     writer.write(self.health_request)
@@ -204,7 +204,7 @@ class FileShare(SandboxedService):
                 finally:
                     writer.close()
         except TimeoutError:
-            return f"no response within {RESPONSE_TIMEOUT_S:.0f} s"
+            return f"no response within {HEALTH_CHECK_TIMEOUT_S:.0f} s"
         except OSError as problem:
             return str(problem)
 
@@ -217,7 +217,7 @@ class FileShare(SandboxedService):
     async def _write_configuration(self) -> str:
         directory = str(self.context.properties["directory"])
         try:
-            return await DiskExecutor(f"the disk of {directory}", DISK_TIMEOUT_S).run(
+            return await DiskExecutor(f"the disk of {directory}", DISK_IO_TIMEOUT_S).run(
                 lambda: self._write_configuration_blocking(Path(directory))
             )
         except (OSError, DiskNotResponding) as problem:
@@ -233,7 +233,7 @@ class FileShare(SandboxedService):
             )
         if directory.resolve() != directory:
             raise CannotComeOnlineHere(f"{directory} is a link; set directory={directory.resolve()}")
-        top = mount_of(directory).point
+        top = find_containing_mount(directory).point
         if top == Path("/"):
             raise CannotComeOnlineHere(
                 f"{directory} is on the machine's own disk, which other nodes do not have; share a directory of a File "

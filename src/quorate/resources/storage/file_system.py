@@ -24,7 +24,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.replicated_disks import is_replicated_device
 from quorate.model.resources.resource_type import Manifest, ResourceClass
-from quorate.resources.shared_properties import DISK_TIMEOUT_PROPERTY, ms_property
+from quorate.resources.shared_properties import DISK_TIMEOUT_PROPERTY, duration_property
 from quorate.resources.storage.disk_reservation import RESERVATION_PROPERTY, ReservationMode, reserve_disk
 from quorate.runtime.overriding import override
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed
@@ -81,7 +81,7 @@ MANIFEST: Final = Manifest(
             secret=True,
             words="password for cifs; the user and the domain are options: username=NAME,domain=NAME",
         ),
-        ms_property(
+        duration_property(
             "grace_ms",
             "time for foreign programs that use the file system when the resource stops; then they are killed",
             default=5_000,

@@ -32,7 +32,7 @@ from quorate.sdk.resource_type import (
     ResourceType,
 )
 
-LVM_TIMEOUT_MS: Final = 60_000
+LVM_COMMAND_TIMEOUT_MS: Final = 60_000
 EXIT_COMMAND_NOT_FOUND: Final = 127
 
 SUPPORTED_LV_LAYOUTS: Final = frozenset({"linear", "striped"})
@@ -264,4 +264,4 @@ class LvmVolumeGroup(ResourceType):
             user="",
             uses_cluster=False,
         )
-        return await run_one_shot(self.context, program, LVM_TIMEOUT_MS)
+        return await run_one_shot(self.context, program, LVM_COMMAND_TIMEOUT_MS)

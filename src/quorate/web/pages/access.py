@@ -24,7 +24,7 @@ _ROLES: Final = (
 )
 _AGENTS: Final = ("fence_ipmilan", "fence_redfish", "fence_idrac", "fence_ilo5", "fence_pve", "fence_virsh")
 _ACTIONS: Final = (("off", "power it off"), ("reboot", "restart it"))
-PLUG_FIELD_PREFIX: Final = "plug:"
+FENCE_PLUG_FIELD_PREFIX: Final = "plug:"
 
 
 class _NumericSetting(LocalValue):
@@ -84,12 +84,12 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
     agent = form.get("agent", current.agent if current else "").strip()
     action = form.get("action", current.action if current else "")
     typed = {
-        node: form.get(PLUG_FIELD_PREFIX + node, current.plugs.get(node, "") if current else "").strip()
+        node: form.get(FENCE_PLUG_FIELD_PREFIX + node, current.plugs.get(node, "") if current else "").strip()
         for node in nodes
     }
     text = form.get("parameters", shlex.join(_pairs(current.parameters if current else {})))
     parameters, problems = _parse_parameters(text)
-    needed = {"name": name, "agent": agent, PLUG_FIELD_PREFIX + next(iter(typed)): any(typed.values())}
+    needed = {"name": name, "agent": agent, FENCE_PLUG_FIELD_PREFIX + next(iter(typed)): any(typed.values())}
     problems += tuple(error("answer_missing", where=field) for field, value in needed.items() if not value)
     texts, numbers, invalid = _parse_numbers(current, form)
     problems += invalid
@@ -129,7 +129,11 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
             FormField("action", "If a node is unreachable", action, _ACTIONS),
             *(
                 FormField(
-                    PLUG_FIELD_PREFIX + node, f"Plug of {node}", plug, hint="empty: not connected", section="Nodes"
+                    FENCE_PLUG_FIELD_PREFIX + node,
+                    f"Plug of {node}",
+                    plug,
+                    hint="empty: not connected",
+                    section="Nodes",
                 )
                 for node, plug in typed.items()
             ),

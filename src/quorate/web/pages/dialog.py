@@ -10,7 +10,7 @@ from urllib.parse import quote, urlencode
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.history.changes import PastChangeView
 from quorate.model.problems import Problem
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 from quorate.model.text.amounts import format_amount
 from quorate.model.text.formatting import pluralize
 from quorate.output.actions import ACTIONS, OVERRIDE_FIELD, Action, ObjectKind, action_path, command_line
@@ -23,7 +23,7 @@ from quorate.web.pages.settings import (
     format_setting,
     label,
     parse_value,
-    section_of,
+    section_heading,
     setting_definition,
     sort_by_section,
     value_changes,
@@ -213,7 +213,7 @@ def _move_back_path(groups: Sequence[tuple[str, str]]) -> str:
 
 def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyView], form: Form) -> Dialog:
     """Return the dialog that changes one or several settings of an object."""
-    texts = entered_settings(kind, known, form)
+    texts = setting_field_texts(kind, known, form)
     changed = texts if len(known) == 1 else changed_settings(kind, known, texts)
     values = {one.name: parse_value(one.kind, texts[one.name]) for one in known if one.name in changed}
     about = f"{label(known[0].name).lower()} of {name}" if len(known) == 1 else f"settings of {name}"
@@ -232,7 +232,7 @@ def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyVie
     )
 
 
-def entered_settings(kind: str, known: Sequence[PropertyView], form: Form) -> dict[str, str]:
+def setting_field_texts(kind: str, known: Sequence[PropertyView], form: Form) -> dict[str, str]:
     """Return the text of each setting's form field: the user's input, or else the current value."""
     return {
         one.name: form.get(SETTING_FIELD_PREFIX + one.name, format_setting(kind, one.name, one.value)) for one in known
@@ -252,7 +252,7 @@ def setting_field(kind: str, known: PropertyView, text: str) -> FormField:
     if low is not None and high is not None:
         if high - low < len(named):  # every value has a name
             choices = named
-        elif high != NEVER_MS:
+        elif high != UINT32_MAX:
             limits = f"{format_amount(low, known.unit)} to {format_amount(high, known.unit)}"
     default = format_setting(kind, known.name, known.default)
     return FormField(
@@ -263,7 +263,7 @@ def setting_field(kind: str, known: PropertyView, text: str) -> FormField:
         "; ".join(filter(None, (known.description, limits, default and f"default: {default}"))),
         named,
         is_long=known.name == "health_check",
-        section=section_of(known.name),
+        section=section_heading(known.name),
     )
 
 

@@ -14,7 +14,7 @@ from quorate.schema.drills import DrillList, DrillView
 from quorate.web.pages.dialog import Dialog, Form, FormField
 from quorate.web.pages.pagination import MAX_ROWS_PER_PAGE
 
-DRILL_SCHEDULE_SETTING_NAMES: Final = "drill_interval_days,drill_hour,drill_kind"
+DRILL_SETTINGS_URL_SEGMENT: Final = "drill_interval_days,drill_hour,drill_kind"
 """The settings for scheduled drills, as listed in the path of their dialog."""
 DRILL_DESCRIPTIONS: Final[Mapping[DrillKind, tuple[str, str]]] = {
     "drain": ("drain a node", "All groups leave the node, as before a maintenance. Then it takes groups again."),

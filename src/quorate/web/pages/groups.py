@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 from quorate.output.badges import Badge, group_badge, resource_badge
 from quorate.output.changes import ActivityEntry, recent_activity, taken_offline_text
 from quorate.output.cluster_summary import (
@@ -321,6 +321,6 @@ def _placement_settings(group: GroupView, nodes: int) -> tuple[tuple[str, str], 
         if (value := group.properties.get(name)) not in (None, "", []):
             shown.append((words, format_value(value)))
     threshold = group.properties.get("failover_threshold")
-    maximum = nodes - 1 if threshold == NEVER_MS else threshold
+    maximum = nodes - 1 if threshold == UINT32_MAX else threshold
     shown.append(("Failovers", f"{group.failovers} of {maximum} within {group.properties.get('failover_period_h')} h"))
     return tuple(shown)

@@ -11,7 +11,7 @@ from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.networks import HeartbeatPathMatrix, HeartbeatPathView
 from quorate.schema.objects import NetworkView
 
-ORDINALS: Final = ("first", "second", "third")
+NETWORK_RANK_LABELS: Final = ("first", "second", "third")
 NETWORK_ROLE_LABELS: Final = {"cluster": "nodes", "client": "clients", "both": "nodes and clients", "none": "nobody"}
 
 
@@ -120,7 +120,11 @@ def _row(network: NetworkView, order: Mapping[str, int]) -> NetworkRow:
         humanize_identifier(network.state),
         NETWORK_ROLE_LABELS.get(network.role, network.role),
         ", ".join(network.prefixes),
-        "not for heartbeats" if place is None else ORDINALS[place] if place < len(ORDINALS) else str(place + 1),
+        "not for heartbeats"
+        if place is None
+        else NETWORK_RANK_LABELS[place]
+        if place < len(NETWORK_RANK_LABELS)
+        else str(place + 1),
         sum(one.state == "up" for one in network.interfaces),
         len(network.interfaces),
     )

@@ -27,7 +27,7 @@ from quorate.output.incidents import incident_outcome
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentView
 from quorate.schema.objects import ClusterStatus, GroupView, NodeView
-from quorate.web.pages.problem_panel import concerns_group_resource
+from quorate.web.pages.problem_panel import is_group_resource_problem
 
 MAX_NODES_FOR_FULL_OVERVIEW: Final = 16
 MAX_GROUPS_FOR_FULL_OVERVIEW: Final = 200
@@ -109,7 +109,7 @@ def problem_groups(summary: ClusterSummary) -> list[GroupView]:
     return [group for group in unavailable_groups(summary.status) if not is_in_transition(group)][:MAX_PROBLEM_PANELS]
 
 
-def overview(
+def overview_page(
     summary: ClusterSummary, last: IncidentView | None, changes: PastChanges, offline: Mapping[str, PastChanges]
 ) -> Overview:
     """Return the content of the overview page.
@@ -138,7 +138,7 @@ def overview(
 def _is_shown_elsewhere(problem: Problem, explained: Iterable[GroupView]) -> bool:
     return problem.code in PROBLEM_CODES_SHOWN_ELSEWHERE or any(
         (problem.where == f"group.{group.name}" and problem.severity is Severity.ERROR)
-        or (problem.code == "resource_on_probation" and concerns_group_resource(problem, group))
+        or (problem.code == "resource_on_probation" and is_group_resource_problem(problem, group))
         for group in explained
     )
 

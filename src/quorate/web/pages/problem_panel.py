@@ -80,14 +80,14 @@ def log_excerpt(clock: DisplayClock, resource: ResourceView, found: ResourceLog 
     return LogExcerpt(resource.name, link, lines, note)
 
 
-def failed_resource(resources: Iterable[ResourceView]) -> ResourceView | None:
+def find_failed_resource(resources: Iterable[ResourceView]) -> ResourceView | None:
     """Return a resource that is unable to stop, or else a failed one that should be online, or None."""
     failed = (one for one in resources if one.last_failure and one.state != "online")
     stuck = (one for one in resources if one.state == "unable_to_stop")
     return next(stuck, None) or next((one for one in failed if one.desired_state == "online"), None)
 
 
-def concerns_group_resource(problem: Problem, group: GroupView) -> bool:
+def is_group_resource_problem(problem: Problem, group: GroupView) -> bool:
     """Return True if a status problem concerns a resource of this group."""
     return any(problem.where in {f"resource.{one.name}", f"resource.{one.full_name}"} for one in group.resources)
 
@@ -97,7 +97,7 @@ def group_panel(
 ) -> ProblemPanel | None:
     """Return a group's problem panel, or None if the group is healthy and would survive a node failure."""
     since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
-    remedies, failed = tuple(map(parse_remedy, found.what_would_help)), failed_resource(group.resources)
+    remedies, failed = tuple(map(parse_remedy, found.what_would_help)), find_failed_resource(group.resources)
     if failed is not None or not (is_online_if_desired(group) or is_in_transition(group)):
         if failed is not None:
             remedies = _with_settings_button(remedies, failed)
@@ -113,7 +113,7 @@ def group_panel(
     if warnings := [
         one
         for one in summary.status.problems
-        if one.code in GROUP_PAGE_WARNING_CODES and concerns_group_resource(one, group)
+        if one.code in GROUP_PAGE_WARNING_CODES and is_group_resource_problem(one, group)
     ]:
         told = _sentences((one.what for one in warnings), ())
         return ProblemPanel(
@@ -164,7 +164,7 @@ def resource_panel(resource: ResourceView, found: ResourceExplanation, log: LogE
     if sign not in {"fail", "wait"} and (sign == "off" or not found.what_would_help):
         return None
     remedies = tuple(map(parse_remedy, found.what_would_help))
-    if failed_resource((resource,)) is not None:
+    if find_failed_resource((resource,)) is not None:
         remedies = _with_settings_button(remedies, resource)
     if not any(one.buttons for one in remedies):
         remedies += (Remedy("The page of its group says more.", (view_button("groups", resource.group),)),)

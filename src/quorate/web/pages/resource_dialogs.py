@@ -21,8 +21,8 @@ from quorate.web.pages.dialog import (
     Form,
     FormField,
     changed_settings,
-    entered_settings,
     setting_field,
+    setting_field_texts,
 )
 from quorate.web.pages.settings import format_value, label, parse_value
 
@@ -75,7 +75,7 @@ def change_resource_dialog(
     `common` holds the settings that every resource has. Of these, only the health check settings are shown.
     """
     checks = [one for one in common if one.name.startswith("health_check")]
-    texts = entered_settings("resource", checks, form)
+    texts = setting_field_texts("resource", checks, form)
     changed = changed_settings("resource", checks, texts)
     current = resource.properties
     given = {

@@ -130,7 +130,7 @@ def label(name: str) -> str:
     )
 
 
-def section_of(name: str) -> str:
+def section_heading(name: str) -> str:
     """Return the heading of a setting's section."""
     return next((title for title, pattern in _SECTIONS.items() if re.match(pattern, name)), GENERAL_SECTION)
 
@@ -138,7 +138,7 @@ def section_of(name: str) -> str:
 def sort_by_section(settings: Iterable[PropertyView]) -> list[PropertyView]:
     """Return the settings sorted by section."""
     order = (GENERAL_SECTION, *_SECTIONS)
-    return sorted(settings, key=lambda one: order.index(section_of(one.name)))
+    return sorted(settings, key=lambda one: order.index(section_heading(one.name)))
 
 
 def setting_row(kind: str, one: PropertyView) -> SettingRow:
@@ -153,7 +153,7 @@ def setting_sections(kind: str, settings: Iterable[PropertyView]) -> dict[str, l
     """Return the writable settings by section, those with non-default values first."""
     sections: dict[str, list[SettingRow]] = {"Changed from the default": []}
     for one in sort_by_section(one for one in settings if not one.read_only):
-        title = "Changed from the default" if one.source == "set" else section_of(one.name)
+        title = "Changed from the default" if one.source == "set" else section_heading(one.name)
         sections.setdefault(title, []).append(setting_row(kind, one))
     return {title: rows for title, rows in sections.items() if rows}
 

@@ -10,7 +10,7 @@ import random
 import time
 from collections.abc import Callable
 
-from quorate.core.membership.quarantine import failures_of, quarantine_of
+from quorate.core.membership.quarantine import node_failure_history, quarantine_of
 from quorate.model import keys
 from quorate.model.base import replace
 from simulator.broken_rules.rules import BrokenRule
@@ -178,7 +178,7 @@ class Episodes:
             node.power_on()
         self._recover()
         view = site.records()
-        blamed = [node for node in view.nodes if max(failures_of(view, node).failures, default=0.0) > since_s]
+        blamed = [node for node in view.nodes if max(node_failure_history(view, node).failures, default=0.0) > since_s]
         if was_healthy and blamed:
             raise Violation(f"quarantine: {what} counts as a failure of nodes {blamed}")
 

@@ -11,7 +11,7 @@ import random
 from collections.abc import Callable
 
 from quorate.core.replication.primary_election import (
-    missing_reports,
+    missing_position_reports,
     most_advanced_node,
     reported_positions,
     with_new_primary,
@@ -135,7 +135,7 @@ class World:
             positions = reported_positions(database.statuses, record, now.number)
             # Decision 0267 leaves it open that a primary has not noted its failure, and that its standby is late.
             is_patient = self._is_failure_unnoted or self._chance.random() < 0.9
-            if not missing_reports(record, positions) and (3 - now.owner in positions or not is_patient):
+            if not missing_position_reports(record, positions) and (3 - now.owner in positions or not is_patient):
                 if len(positions) < 2 and self._chance.random() < 0.8:
                     return
                 positions = without_discarded_replicas(record, positions)

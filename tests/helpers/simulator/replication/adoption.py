@@ -8,8 +8,8 @@ from enum import Enum
 from quorate.core.replication.adoption import (
     MakeDataAuthoritative,
     authoritative_data_number,
-    authoritative_data_step,
-    data_identity,
+    format_data_set_id,
+    next_authoritative_data_step,
     with_authoritative_data,
 )
 from quorate.model.base import replace
@@ -125,14 +125,14 @@ class AdoptingDatabase(ReplicatedDatabase):
         name, log, in_archive = self._named[authoritative_data_number(record.data)]
         known = replace(record, generation=0) if self.fault is BrokenAdoption.GENERATION_OF_THE_DATA else record
         used = 0 if self.fault is BrokenAdoption.GENERATION_OF_THE_CLUSTER else in_archive
-        match authoritative_data_step(
+        match next_authoritative_data_step(
             known, view.assignment.number, status, view.statuses.get(f"{STATUS}{node.number}"), used
         ):
             case MakeDataAuthoritative(adoption=adoption):
                 if adoption < authoritative_data_number(disk.data):
                     raise Broke(f"node {node.number} has gone back to the data of an older decision")
                 node.primary, node.follows, node.fits = None, None, True
-                disk.log, disk.data, disk.complete = log, data_identity(name, adoption), True
+                disk.log, disk.data, disk.complete = log, format_data_set_id(name, adoption), True
                 self._check_every_choice()
             case ReplicationRecord() as done:
                 self.counts["adopted"] += self._commit(view, ("assignment", "replication"), node, replication=done)

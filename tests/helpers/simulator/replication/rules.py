@@ -7,7 +7,7 @@ from enum import Enum
 
 from quorate.core.replication.durability import DurabilityPolicy
 from quorate.core.replication.primary_election import (
-    missing_reports,
+    missing_position_reports,
     most_advanced_node,
     reported_positions,
     with_new_primary,
@@ -98,7 +98,7 @@ class ChoiceRules:
         self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition], preferred: Sequence[int]
     ) -> int:
         """Return the node that becomes primary if only these replicas respond; 0 if they are not enough."""
-        missing = missing_reports(record, positions)
+        missing = missing_position_reports(record, positions)
         if self.broken is Broken.FEWER_ANSWERS:
             missing = tuple(one for one in missing if one.needed > 1)
         if self.broken is Broken.ANY_FORMER_OWNER and any(one.primary in positions for one in record.durability):

@@ -25,7 +25,7 @@ from quorate.cli.session import (
     require_argument,
 )
 from quorate.cli.terminal import echo
-from quorate.cli.wait_for_stop import has_node_stopped, wait_and_finish
+from quorate.cli.wait_for_stop import has_node_stopped, poll_then_exit
 from quorate.client.endpoints import local_socket
 from quorate.model.problems import Refused, error, quote_name
 from quorate.model.text.formatting import pluralize
@@ -267,7 +267,7 @@ def stop(session: Session) -> None:
       quorate cluster stop --wait
     """
     changed = session.change("POST", "cluster", "stop")
-    finish_after_shutdown(session, changed, "stopped", "is stopping; every node takes its groups offline first")
+    report_shutdown_and_exit(session, changed, "stopped", "is stopping; every node takes its groups offline first")
 
 
 @cluster.command()
@@ -284,12 +284,12 @@ def destroy(session: Session, yes: bool) -> None:
       quorate cluster destroy --yes --wait
     """
     changed = session.change("POST", "cluster", "destroy", body=DestroyRequest(force=yes))
-    finish_after_shutdown(
+    report_shutdown_and_exit(
         session, changed, "destroyed", "is being destroyed; every node takes its groups offline and stops"
     )
 
 
-def finish_after_shutdown(session: Session, changed: ChangeResponse, done: str, begun: str) -> NoReturn:
+def report_shutdown_and_exit(session: Session, changed: ChangeResponse, done: str, begun: str) -> NoReturn:
     """Report the result of stopping or destroying the cluster, and exit.
 
     With --wait, first poll until the node that served the request has stopped, because it cannot report that itself.
@@ -297,7 +297,7 @@ def finish_after_shutdown(session: Session, changed: ChangeResponse, done: str, 
     if session.wait_s is None or changed.outcome == "pending":
         session.finish(changed, done, begun)
     here = local_socket(session.endpoint) is not None
-    wait_and_finish(session, changed, done, lambda: has_node_stopped(session, here=here))
+    poll_then_exit(session, changed, done, lambda: has_node_stopped(session, here=here))
 
 
 for _command in (create, start, backup, restore, show_snapshot):

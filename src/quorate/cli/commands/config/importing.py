@@ -32,7 +32,7 @@ def import_(session: Session, source: str, file: str) -> None:
     """
     text = read_text(file)
     if source == "pacemaker":
-        found = import_pacemaker(text.encode(), file, manifest_or_reason)
+        found = import_pacemaker(text.encode(), file, load_manifest_or_error)
     else:
         found = import_keepalived(text, file)
     if session.as_json:
@@ -42,7 +42,7 @@ def import_(session: Session, source: str, file: str) -> None:
     echo_file_content(found.text)
 
 
-def manifest_or_reason(type_name: str) -> Manifest | str:
+def load_manifest_or_error(type_name: str) -> Manifest | str:
     """Return the manifest of a resource type, or an error message if this machine cannot load the type."""
     from quorate.resources import UnknownType, find_manifest
 

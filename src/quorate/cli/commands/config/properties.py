@@ -7,12 +7,12 @@ from functools import partial
 import click
 
 from quorate.cli.property_values import parse_properties
-from quorate.cli.resource_settings import property_lookup_for_resource
+from quorate.cli.resource_settings import make_resource_property_lookup
 from quorate.cli.session import Session, ignore_agent_option, modifying_command, read_only_command
 from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
 from quorate.model.problems import Refused, error
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue, format_property_value
-from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.resources.resource_type import UINT32_MAX
 from quorate.model.text.amounts import format_amount
 from quorate.output.page import Page, Section, Table
 from quorate.output.property_value import value_text
@@ -46,7 +46,7 @@ def show(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
     """
     query = {key: text for key, text in (("kind", kind), ("object", name)) if text}
     found = session.fetch(PropertyList, "properties", query=query)
-    session.show(found, lambda found: properties_page(found, wsfc=wsfc))
+    session.show(found, lambda found: format_properties(found, wsfc=wsfc))
 
 
 @click.command("set")
@@ -89,7 +89,7 @@ def _values(session: Session, kind: str, name: str, given: list[str]) -> dict[st
     private = kind == "resource" and any(
         find_common_property(settable, word.partition("=")[0]) is None for word in given
     )
-    of_type = property_lookup_for_resource(session, name) if private else lambda _: None
+    of_type = make_resource_property_lookup(session, name) if private else lambda _: None
 
     def find(wanted: str) -> PropertyDefinition | None:
         return find_common_property(settable, wanted) or of_type(wanted)
@@ -97,7 +97,7 @@ def _values(session: Session, kind: str, name: str, given: list[str]) -> dict[st
     return parse_properties("PROPERTY=VALUE", given, find)
 
 
-def properties_page(found: PropertyList, *, wsfc: bool) -> Page:
+def format_properties(found: PropertyList, *, wsfc: bool) -> Page:
     """Format one table per object. With `wsfc`, also show each property's name in Windows Server clusters."""
     return Page(
         tuple(
@@ -119,7 +119,7 @@ def _table(one: ObjectProperties) -> Table:
         low, high = entry.minimum, entry.maximum
         if low is not None and high is not None and high - low >= len(allowed):
             first, last = format_amount(low, entry.unit), format_amount(high, entry.unit)
-            allowed.insert(0, f"{first} or more" if high == NEVER_MS else f"{first} to {last}")
+            allowed.insert(0, f"{first} or more" if high == UINT32_MAX else f"{first} to {last}")
         effective = "" if entry.effective == entry.value else text(entry.effective)
         if entry.name != "display_name":  # the name of a type in WSFC
             rows.append((entry.name, text(entry.value), effective, entry.source, " | ".join(allowed)))

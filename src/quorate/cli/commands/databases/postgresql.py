@@ -12,19 +12,19 @@ from quorate.cli.database_jobs import (
     authoritative_data_commands,
     confirm_data_replacement,
     fetch_group_owner,
-    require_startable_from_node,
+    require_node_can_be_primary,
     restart_with_restored_data,
     run_job,
 )
 from quorate.cli.prompts import prompt
 from quorate.cli.session import (
     Session,
+    get_selected_flag,
     modifying_command,
     print_problem,
     read_only_command,
     refuse_options,
     reject_empty,
-    selected_exclusive_flag,
 )
 from quorate.cli.terminal import echo, print_page
 from quorate.model.base import replace
@@ -56,7 +56,7 @@ def backup(session: Session, group: str, full: bool, lists: bool) -> None:
       quorate postgresql backup db --full
       quorate postgresql backup --list db
     """
-    selected_exclusive_flag(lists=lists, full=full)
+    get_selected_flag(lists=lists, full=full)
     request = DatabaseJobRequest(
         group=group, id=secrets.token_hex(4), action="list" if lists else "backup", is_full=full
     )
@@ -223,7 +223,7 @@ def restore(
     target = RestoreTarget(time_s=time_s or 0.0, name=name, backup=first, timeline=timeline or 0)
     node = node or fetch_group_owner(session, group)
     if not folder_only:
-        require_startable_from_node(session, group, node)
+        require_node_can_be_primary(session, group, node)
     request = DatabaseJobRequest(
         group=group, id=secrets.token_hex(4), action="plan", target=target, will_adopt=not folder_only
     )

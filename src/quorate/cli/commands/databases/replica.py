@@ -6,7 +6,7 @@ import secrets
 
 import click
 
-from quorate.cli.database_jobs import DATA_SWITCH_PENDING_MESSAGE, confirm_data_replacement, run_job
+from quorate.cli.database_jobs import DATA_NOT_REPLACED_MESSAGE, confirm_data_replacement, run_job
 from quorate.cli.session import Session, modifying_command, read_only_command, reject_empty
 from quorate.model.resources.database_jobs import DatabaseJobRequest
 from quorate.output.page import Page
@@ -55,7 +55,7 @@ def adopt(session: Session, group: str, node: str, directory: str, yes: bool) ->
         confirm_data_replacement(group, node, found.directory)
     session.wait_s = session.timeout_s
     session.finish(
-        session.change("POST", "groups", group, "adopt", body=body), "data adopted", failed=DATA_SWITCH_PENDING_MESSAGE
+        session.change("POST", "groups", group, "adopt", body=body), "data adopted", failed=DATA_NOT_REPLACED_MESSAGE
     )
 
 

@@ -14,7 +14,7 @@ from quorate.cli.session import print_problem, refuse_options, require_argument
 from quorate.cli.terminal import echo, echo_json
 from quorate.lab.backends import PROCESS_ROLES
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.loopback import WEAK_ISOLATION_WARNING, limitations
+from quorate.lab.loopback import WEAK_ISOLATION_WARNING, describe_limitations
 from quorate.lab.plan import (
     NETWORKS,
     QUORUM_STORAGE_CHOICES,
@@ -122,7 +122,7 @@ def up(
     signal.signal(signal.SIGHUP, _interrupt)
     namespaces = can_use_namespaces() and not loopback
     if not namespaces:
-        for limitation in limitations():
+        for limitation in describe_limitations():
             echo(limitation)
     made: Lab | None = None
     hardware, profile = (

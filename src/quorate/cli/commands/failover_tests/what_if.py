@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from quorate.cli.completion import ObjectNameType
-from quorate.cli.session import Session, read_only_command, refuse_options, require_argument, selected_exclusive_flag
+from quorate.cli.session import Session, get_selected_flag, read_only_command, refuse_options, require_argument
 from quorate.client.connection import FORECAST_TIMEOUT_S
 from quorate.schema.previews import Forecast, Preview
 
@@ -29,7 +29,7 @@ def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None
       quorate what-if --node-loss node1 node2
       quorate what-if --site-loss berlin
     """
-    loss = selected_exclusive_flag(**losses).replace("_", "-")
+    loss = get_selected_flag(**losses).replace("_", "-")
     if loss not in {"", "quorum-loss"}:
         return show_failure_preview(session, loss, ",".join(require_argument(names or None, "NAME")))
     refuse_options("without --node-loss, --site-loss or --domain-loss", "names")

@@ -13,7 +13,7 @@ from quorate.model.base import to_builtins_with_defaults
 from quorate.output.views import event_lines
 
 DEFAULT_EVENT_COUNT: Final = 30
-IDLE_TIMEOUT_S: Final = 1.0
+EVENT_IDLE_TIMEOUT_S: Final = 1.0
 """Without --follow, stop after this long without an event. The daemon sends past events immediately."""
 
 
@@ -51,7 +51,7 @@ def events(session: Session, follow: bool, limit: int | None, after: str) -> Non
     if after == newest and not follow:
         return
     day = ""
-    for event in session.cluster.watch(after=after, idle_s=None if follow else IDLE_TIMEOUT_S, reconnects=follow):
+    for event in session.cluster.watch(after=after, idle_s=None if follow else EVENT_IDLE_TIMEOUT_S, reconnects=follow):
         if session.as_json:
             echo_json(to_builtins_with_defaults(event))
         else:

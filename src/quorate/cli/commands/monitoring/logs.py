@@ -17,7 +17,7 @@ from quorate.schema.objects import GroupView
 from quorate.schema.resources import JobRunList
 from quorate.schema.support import LogLine, ResourceLog
 
-FOLLOW_INTERVAL_S: Final = 1.0
+LOG_POLL_INTERVAL_S: Final = 1.0
 MAX_LOG_LINES: Final = 1000
 
 
@@ -75,7 +75,7 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
                 echo(f"{at:%F %T} {line.node}  {level}{line.text}")
         if not follow:
             return None
-        time.sleep(FOLLOW_INTERVAL_S)
+        time.sleep(LOG_POLL_INTERVAL_S)
         found = _read(session, cursors, MAX_LOG_LINES)
 
 

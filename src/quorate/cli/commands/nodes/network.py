@@ -6,7 +6,7 @@ import click
 
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
-from quorate.cli.session import Session, modifying_command, read_only_command, refuse_options, selected_exclusive_flag
+from quorate.cli.session import Session, get_selected_flag, modifying_command, read_only_command, refuse_options
 from quorate.model.cluster.topology import NETWORK_ROLES
 from quorate.schema.networks import HeartbeatPathMatrix
 from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, NetworkView
@@ -34,7 +34,7 @@ def list_networks(session: Session, name: str | None, interfaces: bool, matrix: 
       quorate network list --interfaces "node1 - eth0"
       quorate network list --matrix
     """
-    if selected_exclusive_flag(interfaces=interfaces, matrix=matrix) == "matrix":
+    if get_selected_flag(interfaces=interfaces, matrix=matrix) == "matrix":
         refuse_options("with --matrix", "name")
         session.show(session.fetch(HeartbeatPathMatrix, "paths"))
     elif name is None:

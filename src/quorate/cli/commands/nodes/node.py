@@ -18,7 +18,7 @@ from quorate.cli.session import (
     refuse_options,
     reject_empty,
 )
-from quorate.cli.wait_for_stop import has_node_restarted, has_node_stopped, wait_and_finish
+from quorate.cli.wait_for_stop import has_node_restarted, has_node_stopped, poll_then_exit
 from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Refused, error, quote_name
 from quorate.node.config.paths import FilePaths
@@ -153,7 +153,7 @@ def stop(session: Session, name: str) -> None:
     if session.wait_s is not None and changed.outcome == "accepted":
         # The stopping node itself has responded, so it cannot report that it has stopped.
         here = _is_this_machine(name)
-        wait_and_finish(session, changed, "stopped", lambda: has_node_stopped(session, here=here))
+        poll_then_exit(session, changed, "stopped", lambda: has_node_stopped(session, here=here))
     session.finish(changed, "stopped", "is stopping; its groups move away first")
 
 
@@ -191,7 +191,7 @@ def restart(session: Session, name: str) -> None:
     previous = session.fetch(NodeView, "nodes", name).incarnation
     changed = session.change("POST", "nodes", name, "restart")
     if session.wait_s is not None and changed.outcome == "accepted":  # the node itself has responded
-        wait_and_finish(session, changed, "restarted", lambda: has_node_restarted(session, name, previous))
+        poll_then_exit(session, changed, "restarted", lambda: has_node_restarted(session, name, previous))
     session.finish(changed, "restarted", "is restarting; its groups move away first")
 
 
@@ -217,7 +217,7 @@ def evict(session: Session, name: str, force: bool) -> None:
     here = _is_this_machine(name)
     changed = session.change("POST", "nodes", name, "evict", body=EvictRequest(force=force))
     if here and session.wait_s is not None and changed.outcome == "accepted":
-        wait_and_finish(session, changed, "evicted", _is_evicted)
+        poll_then_exit(session, changed, "evicted", _is_evicted)
     session.finish(changed, "evicted", "is being evicted; its groups move away first")
 
 

@@ -16,10 +16,10 @@ import click
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.remote_hosts import (
     SshSettings,
+    build_storage_args,
     collect_validation_data,
     echo_progress_line,
     ssh_options,
-    storage_options,
     validate_hosts,
     validation_responder_args,
 )
@@ -213,7 +213,7 @@ async def _wait_for(
 
     settings, own_name = load(FilePaths.from_environment().settings), socket.gethostname()
     port = settings.heartbeat_port if cluster is not None else settings.console_port or DEFAULT_RENDEZVOUS_PORT
-    where, paths = pluralize(count, "other machine"), storage_options(storage)
+    where, paths = pluralize(count, "other machine"), build_storage_args(storage)
     others = await wait_for_machines(
         count,
         own_name,

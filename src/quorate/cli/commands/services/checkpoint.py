@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.session import Session, modifying_command, refuse_options, require_argument, selected_exclusive_flag
+from quorate.cli.session import Session, get_selected_flag, modifying_command, refuse_options, require_argument
 from quorate.cli.terminal import print_page
 from quorate.output.page import Page, Section, Table
 from quorate.schema.resources import CheckpointList, NewCheckpoint
@@ -31,7 +31,7 @@ def checkpoints(session: Session, resource: str, path: str | None, add: bool, re
       quorate resource checkpoints site
       quorate resource checkpoints --add site /srv/site/state
     """
-    if selected_exclusive_flag(add=add, remove=remove) == "add":
+    if get_selected_flag(add=add, remove=remove) == "add":
         body = NewCheckpoint(path=require_argument(path, "PATH"), secret=secret)
         session.finish(session.change("POST", "resources", resource, "checkpoints", body=body), "checkpoint added")
     refuse_options("without --add", "secret")

@@ -10,12 +10,12 @@ import click
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.session import (
     Session,
+    get_selected_flag,
     modifying_command,
     print_problem,
     read_only_command,
     refuse_options,
     require_argument,
-    selected_exclusive_flag,
 )
 from quorate.cli.terminal import echo, echo_file_content
 from quorate.output.dependency_graph import dependency_graph
@@ -72,25 +72,25 @@ def dependencies(
       quorate resource dependencies --impact addr
       quorate resource dependencies --check site addr
     """
-    selected_exclusive_flag(check=check, impact=impact, group=group, dot=dot and not group)
+    get_selected_flag(check=check, impact=impact, group=group, dot=dot and not group)
     if check:
         _check(session, name, require_argument(provider, "PROVIDER"))
     refuse_options("without --check", "provider")
     if impact:
         effects = session.fetch(OfflineImpactView, "resources", name, "impact")
-        session.show(effects, lambda effects: Page((Section(sentences=tuple(impact_lines(effects))),)))
+        session.show(effects, lambda effects: Page((Section(sentences=tuple(format_offline_impact(effects))),)))
     elif group:
         whole = session.fetch(GroupDependencies, "groups", name, "dependencies")
         if dot:
             _print_graph(whole)
         else:
-            session.show(whole, group_dependencies_page)
+            session.show(whole, format_group_dependencies)
     else:
         found = session.fetch(DependencyView, "resources", name, "dependencies")
         if dot:
             _print_graph(session.fetch(GroupDependencies, "groups", found.group, "dependencies"), found.resource)
         else:
-            session.show(found, dependency_page)
+            session.show(found, format_dependencies)
 
 
 def _check(session: Session, name: str, provider: str) -> NoReturn:
@@ -109,7 +109,7 @@ def _print_graph(found: GroupDependencies, about: str = "") -> None:
     echo_file_content(dependency_graph(found, about))
 
 
-def dependency_page(found: DependencyView) -> Page:
+def format_dependencies(found: DependencyView) -> Page:
     """Format the dependencies of one resource."""
     facts = (
         ("resource", f"{found.resource} of group {found.group}"),
@@ -121,7 +121,7 @@ def dependency_page(found: DependencyView) -> Page:
     return Page((Section(details=facts),))
 
 
-def group_dependencies_page(found: GroupDependencies) -> Page:
+def format_group_dependencies(found: GroupDependencies) -> Page:
     """Format the dependencies of a group's resources as a table."""
     rows = tuple(
         (one.resource, one.expression or "-", ", ".join(one.provides_for) or "-", ", ".join(one.starts_after) or "-")
@@ -131,7 +131,7 @@ def group_dependencies_page(found: GroupDependencies) -> Page:
     return Page((Section(heading=f"group {found.group}", table=table),))
 
 
-def impact_lines(found: OfflineImpactView) -> list[str]:
+def format_offline_impact(found: OfflineImpactView) -> list[str]:
     """Format which resources would go offline together with a given resource, and which would stay online."""
     head = f"if resource {found.resource} goes offline"
     if found.assumed:

@@ -13,9 +13,9 @@ from quorate.cli.property_commands import PropertyCommand
 from quorate.cli.property_values import parse_properties
 from quorate.cli.resource_settings import (
     common_property_options,
+    make_resource_property_lookup,
+    make_type_property_lookup,
     parse_resource_properties,
-    property_lookup_for_resource,
-    property_lookup_for_type,
 )
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import Session, ignore_agent_option, modifying_command, parse_pairs, reject_empty, split_names
@@ -95,7 +95,7 @@ def create(
         --set command_line=/usr/local/bin/site --set user=www-data
     """
     private, shared = parse_resource_properties(
-        properties, secrets, common, property_lookup_for_type(session, type_name)
+        properties, secrets, common, make_type_property_lookup(session, type_name)
     )
     request = NewResource(
         name=name,
@@ -176,7 +176,7 @@ def set_properties(
     named = tuple(entry for owner in owners for entry in split_names(owner))
     order = tuple(entry for names in after for entry in split_names(names))
     current = session.fetch(ResourceView, "resources", name)
-    find = property_lookup_for_type(session, current.type)
+    find = make_type_property_lookup(session, current.type)
     private, shared = parse_resource_properties(properties, secrets, common, find)
     request = ResourceChange(
         properties=private,
@@ -261,7 +261,7 @@ def copy(
         group=group,
         with_dependencies=with_dependencies,
         names=parse_pairs("--call", names, "OLD=NEW"),
-        properties=parse_properties("--set", properties, property_lookup_for_resource(session, name))
+        properties=parse_properties("--set", properties, make_resource_property_lookup(session, name))
         if properties
         else {},
     )

@@ -167,15 +167,15 @@ def check_type(
     """
     import asyncio
 
-    from quorate.resources import UnknownType, built_in_name, find_type
-    from quorate.resources.loading.custom_types import TypeLoadError, find_type_file, load_type_from
+    from quorate.resources import UnknownType, canonical_built_in_name, find_type
+    from quorate.resources.loading.custom_types import TypeLoadError, find_type_file, load_type_class
     from quorate.sdk.testing import BLOCKING_TIMEOUT_S, EventLoopBlocked, abort_if_blocked, run_checks
 
     is_file = "/" in name or name.endswith(".py")
     file = Path(name).absolute() if is_file else find_type_file(name)
     try:
         with abort_if_blocked(BLOCKING_TIMEOUT_S):
-            kind = load_type_from(file) if is_file and file else find_type(name)
+            kind = load_type_class(file) if is_file and file else find_type(name)
     except EventLoopBlocked:
         reason = f"its code does not end within {BLOCKING_TIMEOUT_S:g} s when it is loaded"
         raise Refused([error("type_file_unusable", file=quote_name(name), reason=reason)]) from None
@@ -193,7 +193,7 @@ def check_type(
 
         for number in (signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, lambda received, _: sys.exit(128 + received))  # the machines are removed first
-        own_file = None if built_in_name(name) else file
+        own_file = None if canonical_built_in_name(name) else file
 
         def report(text: str) -> None:
             echo(f"{text} ...", err=True)

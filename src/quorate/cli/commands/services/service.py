@@ -14,7 +14,7 @@ from quorate.cli.preflight import run_preflight, with_preflight_warnings
 from quorate.cli.prompts import prompt
 from quorate.cli.property_values import read_secret_properties
 from quorate.cli.remote_hosts import echo_progress_line
-from quorate.cli.resource_settings import parse_resource_properties, property_lookup_for_type
+from quorate.cli.resource_settings import make_type_property_lookup, parse_resource_properties
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import (
     Session,
@@ -215,7 +215,7 @@ def _with_properties(
         secrets = tuple(word for word in secrets if word not in token)
     main = next((one for one in resources if one.name == SERVER_RESOURCE_NAME), None)
     main = main or next((one for one in resources if one.name == "disk"), resources[0])
-    private, common = parse_resource_properties(properties, secrets, {}, property_lookup_for_type(session, main.type))
+    private, common = parse_resource_properties(properties, secrets, {}, make_type_property_lookup(session, main.type))
     given = {current_property_name(f"type {main.type}", key) for key in private}
     changed = replace(
         main,
@@ -228,7 +228,7 @@ def _with_properties(
 
 def _configure_replicated_disk(session: Session, disk: NewResource, properties: tuple[str, ...]) -> NewResource:
     """Return the replicated disk with `properties` applied. Its possible owners default to all nodes."""
-    private, _ = parse_resource_properties(properties, (), {}, property_lookup_for_type(session, disk.type))
+    private, _ = parse_resource_properties(properties, (), {}, make_type_property_lookup(session, disk.type))
     owners = disk.possible_owners or tuple(node.name for node in session.fetch(ClusterStatus, "cluster").nodes)
     return replace(disk, properties=disk.properties | private, possible_owners=owners)
 

@@ -23,7 +23,7 @@ from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Delete, Guard, KeyUnchanged, Put, Write, unchanged_guard
 from quorate.model.resources.clones import strip_instance_suffix
-from quorate.model.resources.workload import Assignment, is_desired_online
+from quorate.model.resources.workload import Assignment, should_group_be_online
 from quorate.node.daemon.decisions.outputs import AssignmentDecided
 
 MAX_ASSIGNMENTS_PER_COMMIT = 1_000
@@ -166,7 +166,7 @@ class _Transaction:
         if made.phase != "run":
             return
         group = view.groups[strip_instance_suffix(made.group)].record
-        if is_desired_online(view.intent(group.id)):
+        if should_group_be_online(view.intent(group.id)):
             others = incompatible_groups(placement_state, group)
         else:  # an offline group is placed without regard to its rivals and its demand
             others = [group.id] if group.anti_affinity_class_names or group.demand else []

@@ -10,16 +10,16 @@ from collections.abc import Callable
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import CommitRequest, Outcome, ResponseOutcome
-from quorate.core.eligibility.unit_control import uncontrolled_unit_reason, units_of
-from quorate.core.failover.hanging_disk import NODE_RESET_DELAY_S, may_reset_node
+from quorate.core.eligibility.unit_control import systemd_units_of, uncontrolled_unit_reason
+from quorate.core.failover.hanging_disk import HUNG_DISK_RESET_DELAY_S, may_reset_node
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.group_run import GroupController
 from quorate.core.group_run.durations import last_durations
 from quorate.core.group_run.probation import known_good_digests
 from quorate.core.group_run.resource_maintenance import next_resource_maintenance_end_s, resources_in_maintenance
 from quorate.core.group_run.start_order import StartOrder
-from quorate.core.group_run.unmanaged import unmanaged_obstacle
-from quorate.core.group_run.withdrawal import ingress_resources, traffic_withdrawal_of
+from quorate.core.group_run.unmanaged import unmanaged_server_obstacle
+from quorate.core.group_run.withdrawal import ingress_resources, plan_traffic_withdrawal
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -35,8 +35,8 @@ from quorate.model.resources.workload import (
     ResourceFlags,
     ResourceSpec,
     ResourceState,
-    is_desired_online,
     should_be_online,
+    should_group_be_online,
 )
 from quorate.node.daemon.decisions.outputs import (
     SHARED_HOST_NAME,
@@ -151,11 +151,11 @@ class LocalGroupManager:
         may_start = lease_valid and up and self._may_start(run, assignment, order, now)
         # A unit that is added to a running group can still run on other nodes, too.
         stopped = (spec for r, spec in members.items() if r not in run.resources or run.resources[r].state == "offline")
-        may_start = may_start and uncontrolled_unit_reason(self._view, assignment, units_of(stopped)) is None
+        may_start = may_start and uncontrolled_unit_reason(self._view, assignment, systemd_units_of(stopped)) is None
         idle = (
             spec for r, spec in members.items() if r not in run.resources or run.resources[r].state in STOPPED_STATES
         )
-        may_start = may_start and unmanaged_obstacle(self._view, self.node, idle) is None
+        may_start = may_start and unmanaged_server_obstacle(self._view, self.node, idle) is None
         commands, status, due = run.step(
             now,
             assignment,
@@ -168,7 +168,7 @@ class LocalGroupManager:
             unknown=frozenset(missing),
             promotions=promotions,
             proven_anywhere=known_good_digests(self._view, group),
-            withdrawal=traffic_withdrawal_of(self._view, assignment),
+            withdrawal=plan_traffic_withdrawal(self._view, assignment),
             wall_s=self._wall_s(),
         )
         if ingress_resources(self._view, group):
@@ -213,7 +213,7 @@ class LocalGroupManager:
             run.reset_due_at = None
             return ""
         if run.reset_due_at is None or not may_reset_node(self._view, self.node, group, wall_s):
-            run.reset_due_at = now + NODE_RESET_DELAY_S
+            run.reset_due_at = now + HUNG_DISK_RESET_DELAY_S
         if now >= run.reset_due_at:
             return hanging
         self.due[group] = min(run.reset_due_at, self.due.get(group, run.reset_due_at))
@@ -226,7 +226,7 @@ class LocalGroupManager:
         """
         group, spec = run.group, self._view.groups.get(run.group)
         self.delayed_groups.discard(group)
-        wanted = assignment.phase == "run" and is_desired_online(self._view.intent(group))
+        wanted = assignment.phase == "run" and should_group_be_online(self._view.intent(group))
         if spec is None or not wanted:
             self._begun.pop(group, None)
             return True

@@ -26,7 +26,7 @@ from quorate.core.fencing.watchdog_proof import WatchdogTimers
 from quorate.core.group_run import BringOnline, GroupController
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.incidents.lease_expiry import LeaseExpiryTracker
-from quorate.core.membership.admission_rules import barred_nodes
+from quorate.core.membership.admission_rules import nodes_barred_from_joining
 from quorate.core.membership.expulsion_limit import remaining_expulsions
 from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction
 from quorate.core.membership.versions import functional_level
@@ -49,16 +49,16 @@ from quorate.model.resources.workload import (
 from quorate.node.daemon.decisions.coordinator import Coordinator
 from quorate.node.daemon.decisions.group_owner import LocalGroupManager
 from quorate.node.daemon.decisions.node_status import (
-    connectivity_status_request,
-    lease_expiry_status_request,
-    software_status_request,
-    watchdog_status_request,
+    build_connectivity_write,
+    build_lease_expiry_write,
+    build_software_status_write,
+    build_watchdog_status_write,
 )
 from quorate.node.daemon.decisions.outputs import Output, ReplicaCommand, StoreRequest
 
 MAX_STEP_INTERVAL_S: Final = 1.0
 """The maximum interval between two steps. Often nothing changes for hours."""
-RETRY_TIMEOUT_FACTORS: Final = (1, 1, 2, 4)
+TIMEOUT_FACTOR_BY_ATTEMPT: Final = (1, 1, 2, 4)
 """The timeout multipliers for a transaction and its retries (decision 0269).
 
 An election loses at most the first two attempts. After that the store is slow, and each attempt makes it slower."""
@@ -164,7 +164,7 @@ class DaemonStateMachine:
         purpose = request.purpose
         timeouts = self._timeouts.pop(purpose, 0)
         if isinstance(outcome, UnknownOutcome):
-            self._timeouts[purpose] = min(timeouts + 1, len(RETRY_TIMEOUT_FACTORS) - 1)
+            self._timeouts[purpose] = min(timeouts + 1, len(TIMEOUT_FACTOR_BY_ATTEMPT) - 1)
         if isinstance(purpose, purposes.MembershipPurpose):
             renewal = self.membership.handle_outcome(request, outcome, now, self.view.authority)
             if renewal is not None:
@@ -308,7 +308,7 @@ class DaemonStateMachine:
         busy = frozenset(request.purpose for request in self._requests.values())
         self.membership.compatible = functional_level(self.view) <= self.membership.software.release
         self._write_own_status(report, busy, now)
-        self.view.authority.barred = barred_nodes(self.view, self._wall_s())
+        self.view.authority.barred = nodes_barred_from_joining(self.view, self._wall_s())
         self.view.authority.expulsions_left = remaining_expulsions(self.view, self._wall_s())
         self.view.authority.stopping = frozenset(n for n, one in self.view.node_intents.items() if one.record.stopping)
         self._common_outage.handle_report(self.view, report, self.membership.timings.profile_lease_s)
@@ -431,16 +431,16 @@ class DaemonStateMachine:
         paths = None
         if not self._paths_reported:  # paths are reported only after a new measurement, once a second
             not_hearing_us = frozenset(h.peer.node for h in report.heard if not h.silent and self.node not in h.heard)
-            paths = connectivity_status_request(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
+            paths = build_connectivity_write(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
             self._paths_reported = paths is None
             if paths is None:
                 self._paths_due_at = 0.0
             elif not self._has_turn_for_paths(report, busy, now):
                 paths = None
         for request in (
-            software_status_request(self.view, self.node, self.membership.software),
-            watchdog_status_request(self.view, self.node, incarnation, armed_s),
-            lease_expiry_status_request(self.view, self.node, self._own_lapses.status(now, self._wall_s())),
+            build_software_status_write(self.view, self.node, self.membership.software),
+            build_watchdog_status_write(self.view, self.node, incarnation, armed_s),
+            build_lease_expiry_write(self.view, self.node, self._own_lapses.status(now, self._wall_s())),
             paths,
         ):
             if request is not None and request.purpose not in busy:
@@ -492,7 +492,7 @@ class DaemonStateMachine:
         self._next_id += 1
         self._requests[self._next_id] = request
         is_urgent = request.purpose != purposes.ReportNode("paths")
-        factor = RETRY_TIMEOUT_FACTORS[self._timeouts.get(request.purpose, 0) if is_urgent else -1]
+        factor = TIMEOUT_FACTOR_BY_ATTEMPT[self._timeouts.get(request.purpose, 0) if is_urgent else -1]
         self._outputs.append(StoreRequest(self._next_id, request, factor))
 
     def take_outputs(self) -> list[Output]:

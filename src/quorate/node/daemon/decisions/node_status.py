@@ -22,23 +22,23 @@ from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 
 
-def software_status_request(view: ClusterView, node: int, ours: SoftwareInfo) -> CommitRequest | None:
+def build_software_status_write(view: ClusterView, node: int, ours: SoftwareInfo) -> CommitRequest | None:
     """Build the transaction that publishes this node's software versions, or None if none is needed."""
     return _status_request(view, node, "software", view.software.get(node), ours) if view.cluster is not None else None
 
 
-def watchdog_status_request(view: ClusterView, node: int, incarnation: str, armed_s: float) -> CommitRequest | None:
+def build_watchdog_status_write(view: ClusterView, node: int, incarnation: str, armed_s: float) -> CommitRequest | None:
     """Build the transaction that publishes this node's watchdog timeout, or None if unarmed or unchanged."""
     ours = WatchdogStatus(incarnation=incarnation, timeout_s=armed_s)
     return _status_request(view, node, "watchdog", view.watchdogs.get(node), ours) if armed_s else None
 
 
-def lease_expiry_status_request(view: ClusterView, node: int, ours: LeaseExpiryStatus | None) -> CommitRequest | None:
+def build_lease_expiry_write(view: ClusterView, node: int, ours: LeaseExpiryStatus | None) -> CommitRequest | None:
     """Build the transaction that publishes this node's lease expiries and stalls, or None if unchanged."""
     return _status_request(view, node, "lapses", view.lapses.get(node), ours) if ours is not None else None
 
 
-def connectivity_status_request(
+def build_connectivity_write(
     view: ClusterView,
     node: int,
     paths: Sequence[PathState],

@@ -16,8 +16,8 @@ from quorate.core.placement.replicas import durability_policy_of, has_replica, r
 from quorate.core.replication.adoption import (
     MakeDataAuthoritative,
     authoritative_data_number,
-    authoritative_data_step,
-    data_identity,
+    format_data_set_id,
+    next_authoritative_data_step,
 )
 from quorate.core.replication.durability import (
     ApplySyncSetting,
@@ -95,7 +95,7 @@ class ReplicaManager:
     def on_report(self, resource: str, state: ReplicaState) -> None:
         """Record the state of a resource's local replica, as its resource host process reported it."""
         known = self._view.resources.get(resource)
-        state = replace(state, data=state.data and data_identity(state.data, state.adoption))
+        state = replace(state, data=state.data and format_data_set_id(state.data, state.adoption))
         if known is not None and self._states.get(resource) != state:
             if self._needs_another_resync(resource, state):
                 del self._steps[resource]  # the same order must be sent again
@@ -243,7 +243,7 @@ class ReplicaManager:
             self._view.replicas.get(spec.id, {}).get(self._node),
         )
         report = known.record if known is not None else None
-        wanted = authoritative_data_step(record, assignment.number, status, report, state.used_generation)
+        wanted = next_authoritative_data_step(record, assignment.number, status, report, state.used_generation)
         if wanted is not None:
             yield wanted
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final, TypeVar
 
-from quorate.files.mounts import mount_of
+from quorate.files.mounts import find_containing_mount
 from quorate.files.paths import fsync_directory, locate_file, read_head
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.resources.database_jobs import ReusableDataDirectory
@@ -29,9 +29,11 @@ from quorate.sdk.resource_type import ResourceFailed
 
 T = TypeVar("T")
 
-ORIGIN_FILE: Final = "quorate.adopted"
+DATA_ORIGIN_FILE: Final = "quorate.adopted"
 """The file in the data directory that holds its `DataOrigin`. Base backups and pgBackRest backups include it."""
-WRITE_ORIGIN_SCRIPT: Final = read_script(__file__, "write-origin", ORIGIN=ORIGIN_FILE, STANDBY_MARK=STANDBY_MARKER)
+WRITE_DATA_ORIGIN_SCRIPT: Final = read_script(
+    __file__, "write-origin", ORIGIN=DATA_ORIGIN_FILE, STANDBY_MARK=STANDBY_MARKER
+)
 
 
 class DataOrigin(Value, frozen=True, kw_only=True):
@@ -64,7 +66,7 @@ class DataDirectoryReplacer:
 
         def work() -> DataOrigin:
             try:
-                return decode(read_head(f"{directory}/{ORIGIN_FILE}", 4096), DataOrigin, ORIGIN_FILE)
+                return decode(read_head(f"{directory}/{DATA_ORIGIN_FILE}", 4096), DataOrigin, DATA_ORIGIN_FILE)
             except (FileNotFoundError, CorruptData):
                 return DataOrigin()
 
@@ -115,7 +117,7 @@ class DataDirectoryReplacer:
         await self.inspect(settings, directory)
         used = max(adoption.generation, (await self.origin(directory)).used_timeline)
         origin = DataOrigin(number=adoption.number, used_timeline=used, given_up=adoption.given_up)
-        result = await self._server.run(*shell_command(WRITE_ORIGIN_SCRIPT, directory, encode(origin).decode()))
+        result = await self._server.run(*shell_command(WRITE_DATA_ORIGIN_SCRIPT, directory, encode(origin).decode()))
         await self._server.kill()
         if result.exit_code != 0:
             raise ResourceFailed(f"the user {settings.user} cannot write to {directory}: {result.text}")
@@ -142,7 +144,7 @@ def read_system_id(directory: str) -> str | None:
 def require_renamable(*directories: Path) -> None:
     """Raise ResourceFailed if a directory is a mount point or bind mount, and so cannot be renamed."""
     for directory in directories:
-        if not directory.is_symlink() and mount_of(directory).point == directory.resolve():
+        if not directory.is_symlink() and find_containing_mount(directory).point == directory.resolve():
             raise ResourceFailed(
                 f"{directory} is a mount point, which cannot be renamed; restore with --directory-only, "
                 "stop the group, "

@@ -80,7 +80,7 @@ async def _has_same_branch(
     return (await repository.history(database, timeline)).start_lsn(timeline) in {0, own.start_lsn(timeline)}
 
 
-async def add_history_files(repository: Repository, database: StanzaDatabase, wal: WalState, first: int) -> None:
+async def archive_history_files(repository: Repository, database: StanzaDatabase, wal: WalState, first: int) -> None:
     """Archive the missing history files from timeline `first` on. PostgreSQL never archives a file twice."""
     archived = await repository.list_archive(database)
     for timeline in range(max(first, 2), wal.history.timeline + 1):

@@ -12,7 +12,7 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem
 
 MAX_FINISHED_JOBS: Final = 32
-CANCEL_TIMEOUT_S: Final = 1.0
+JOB_CANCEL_TIMEOUT_S: Final = 1.0
 
 
 class JobRunner:
@@ -71,4 +71,4 @@ async def cancel_tasks(*tasks: asyncio.Task[object]) -> None:
     for task in tasks:
         task.cancel()
     if tasks:
-        await asyncio.wait(tasks, timeout=CANCEL_TIMEOUT_S)
+        await asyncio.wait(tasks, timeout=JOB_CANCEL_TIMEOUT_S)

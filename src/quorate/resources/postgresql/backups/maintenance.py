@@ -13,7 +13,7 @@ from quorate.resources.postgresql.backups.adoption import DataDirectoryReplacer,
 from quorate.resources.postgresql.backups.archive import (
     WAL_STATE_QUERY,
     WalState,
-    add_history_files,
+    archive_history_files,
     archive_missing_segments,
     find_common_timeline,
     find_diverged_timeline,
@@ -21,22 +21,22 @@ from quorate.resources.postgresql.backups.archive import (
 )
 from quorate.resources.postgresql.backups.catalog import Backup, BackupCatalog, segment_start_lsn
 from quorate.resources.postgresql.backups.ownership import (
+    REPOSITORY_WRITER_FILE,
     TAKE_REPOSITORY_COMMAND,
-    WRITER_FILE,
     RepositoryWriter,
     lacks_newest_backup,
     repository_access,
+    repository_writer_name,
     stanza_matches_database,
-    writer_name,
 )
 from quorate.resources.postgresql.backups.record import BackupRecord, BackupRecordChanges, BackupRecordStore
 from quorate.resources.postgresql.backups.repository import BACKUP_RESTORE_TIMEOUT_MS, Repository
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.server.session import Row
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-OWNERSHIP_CHECK_INTERVAL_S: Final = 60.0
+REPO_OWNER_CHECK_INTERVAL_S: Final = 60.0
 WAL_GAP_CHECK_INTERVAL_S: Final = 3600.0
 TABLESPACES_QUERY: Final = (
     "SELECT string_agg(oid::text, ' ') FROM pg_tablespace WHERE pg_tablespace_location(oid) ~ '^/'"
@@ -102,7 +102,7 @@ class RepositoryMaintainer:
         needs_backup = not self._is_gapless or bool(
             due_backup_type(self._repository.settings, self.backups, wall_clock_s())
         )
-        return running_time_s() >= self._check_due_s or (self.is_writer and needs_backup)
+        return unfrozen_time_s() >= self._check_due_s or (self.is_writer and needs_backup)
 
     async def maintain(self, wanted: str = "") -> BackupCatalog:
         """Check the repository, take any due backup, and return the catalog. `wanted` forces a backup of that type."""
@@ -187,7 +187,7 @@ class RepositoryMaintainer:
                 await self._check_additional(record, wal, origin, take_over=take_over, is_new=not catalog.databases)
                 catalog, writer = await self._record_as_writer(record, catalog, writer, wal, origin)
                 await self._select_backups(record, catalog, writer, wal)
-                if find_gaps or not self._is_gapless or running_time_s() >= self._gaps_due_s:
+                if find_gaps or not self._is_gapless or unfrozen_time_s() >= self._gaps_due_s:
                     await self._complete_archive(catalog, wal)
             elif allowed == "read":
                 if writer is None and catalog.databases and catalog.databases[-1].system_id == wal.system_id:
@@ -195,18 +195,18 @@ class RepositoryMaintainer:
                     written = await find_common_timeline(repository, catalog.databases[-1], wal, origin.used_timeline)
                     await self._update_record(only_reads=True, timeline=max(written, record.timeline))
                 await self._become_reader(
-                    writer_name(writer) if stanza_matches_database(catalog, wal.system_id, origin) else ""
+                    repository_writer_name(writer) if stanza_matches_database(catalog, wal.system_id, origin) else ""
                 )
             elif writer is not None and not writer.id:
                 await self._pause_archiving(
-                    f"{WRITER_FILE} in the repository is damaged, so WAL fills the disk; run {TAKE_REPOSITORY_COMMAND}"
+                    f"{REPOSITORY_WRITER_FILE} in the repository is damaged, so WAL fills the disk; run {TAKE_REPOSITORY_COMMAND}"
                 )
             else:
                 await self._pause_archiving(
                     "the repository is not the one with the earlier backups, so WAL fills the disk; mount the same "
                     f"share on all nodes, or begin a new repository with {TAKE_REPOSITORY_COMMAND}"
                 )
-            self._check_due_s = running_time_s() + OWNERSHIP_CHECK_INTERVAL_S
+            self._check_due_s = unfrozen_time_s() + REPO_OWNER_CHECK_INTERVAL_S
             return catalog
 
     async def _pause_archiving(self, why: str) -> NoReturn:
@@ -236,7 +236,7 @@ class RepositoryMaintainer:
                 continue
             if not take_over:
                 await self._pause_archiving(
-                    f"{writer_name(writer)} writes to repo{further.number}, so WAL fills the disk; if this database "
+                    f"{repository_writer_name(writer)} writes to repo{further.number}, so WAL fills the disk; if this database "
                     f"replaces it, run {TAKE_REPOSITORY_COMMAND}; else remove repo{further.number} from backup_options"
                 )
             await self._require_continuation(further, catalog, writer, wal, origin)
@@ -282,7 +282,7 @@ class RepositoryMaintainer:
         )
         if is_ahead or has_moved or await find_diverged_timeline(repository, database, wal):
             raise ResourceFailed(
-                f"{writer_name(writer)} has archived a timeline that this database would use, too; restore again and "
+                f"{repository_writer_name(writer)} has archived a timeline that this database would use, too; restore again and "
                 "then take the repository, or keep these data and set another stanza in backup_options"
             )
 
@@ -307,7 +307,7 @@ class RepositoryMaintainer:
             names = {*writer.foreign_backups, *(one.info.name for one in later)}
             writer = replace(writer, foreign_timeline=foreign, foreign_backups=tuple(sorted(names)))
         if writer != known or is_new or not self.is_writer:
-            await repository.put(WRITER_FILE, encode(writer).decode())
+            await repository.put(REPOSITORY_WRITER_FILE, encode(writer).decode())
         await repository.set_archiver("write")
         self.is_writer, self.problem = True, ""
         if writer.foreign_timeline:
@@ -338,7 +338,7 @@ class RepositoryMaintainer:
     async def _complete_archive(self, catalog: BackupCatalog, wal: WalState) -> None:
         """Archive missing WAL files. Then record the newest backup as usable, unless WAL after that backup is lost."""
         first = min((one.info.timeline for one in self.backups), default=wal.history.timeline)
-        await add_history_files(self._repository, catalog.databases[-1], wal, first)
+        await archive_history_files(self._repository, catalog.databases[-1], wal, first)
         if self.backups:
             newest = self.backups[-1]
             if lost := await archive_missing_segments(self._repository, wal, newest):
@@ -349,7 +349,7 @@ class RepositoryMaintainer:
             else:
                 await self._update_record(backup=newest.info.name, backup_s=newest.info.ended_s)
                 self._is_gapless = True
-        self._gaps_due_s = running_time_s() + WAL_GAP_CHECK_INTERVAL_S
+        self._gaps_due_s = unfrozen_time_s() + WAL_GAP_CHECK_INTERVAL_S
 
     async def _record_loss(self, loss: str) -> None:
         self._is_gapless = False

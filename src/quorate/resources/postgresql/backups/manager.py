@@ -31,12 +31,12 @@ from quorate.resources.postgresql.server.positions import PrimaryState
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.resources.postgresql.server.session import QueryFailed, Row
 from quorate.resources.progress import wait_with_progress
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import Context, Json, ResourceFailed, ResourceProblem
 
-MIN_BACKOFF_S: Final = 5.0
-MAX_BACKOFF_S: Final = 1800.0
+MIN_BACKUP_BACKOFF_S: Final = 5.0
+MAX_BACKUP_BACKOFF_S: Final = 1800.0
 """The backoff after a failure doubles up to this value."""
 BACKUP_OVERDUE_AFTER_S: Final = 24 * 3600.0
 MAX_ARCHIVE_DELAY_S: Final = 300
@@ -74,7 +74,7 @@ class BackupManager:
         self._restores = RestoreRunner(self._repository, directories.for_background_tasks(), self.adopter)
         self._maintainer: RepositoryMaintainer | None = None
         self._work: asyncio.Task[None] | None = None
-        self._failure, self._pause_s, self._due_s = "", MIN_BACKOFF_S, 0.0
+        self._failure, self._pause_s, self._due_s = "", MIN_BACKUP_BACKOFF_S, 0.0
         self._record, self._jobs, self._check = (
             BackupRecordStore(context),
             JobRunner(),
@@ -138,14 +138,14 @@ class BackupManager:
 
     async def poll_as_standby(self) -> None:
         """On a standby, start the periodic check of the backup repository, if it is due and the server runs."""
-        if self._settings().backup_options and self._is_idle and running_time_s() >= self._due_s:
+        if self._settings().backup_options and self._is_idle and unfrozen_time_s() >= self._due_s:
             try:
                 if runs := self._server.running:
                     await self._configure()
             except ResourceProblem as problem:
                 self._check.problem, runs = str(problem), False
             self._due_s, self._work = (
-                running_time_s() + REPOSITORY_CHECK_INTERVAL_S,
+                unfrozen_time_s() + REPOSITORY_CHECK_INTERVAL_S,
                 start_task(self._check_standby(runs=runs), "backup check"),
             )
 
@@ -175,10 +175,10 @@ class BackupManager:
         )
         wrong = check_schedules(self._settings())
         if not self._is_idle:
-            if running_time_s() > self._due_s + BACKUP_OVERDUE_AFTER_S:
+            if unfrozen_time_s() > self._due_s + BACKUP_OVERDUE_AFTER_S:
                 return "the backup is overdue: it has not finished within a day"
-        elif running_time_s() >= self._due_s and maintainer.has_work():
-            self._due_s, self._work = running_time_s(), start_task(self._maintain(maintainer), "backup")
+        elif unfrozen_time_s() >= self._due_s and maintainer.has_work():
+            self._due_s, self._work = unfrozen_time_s(), start_task(self._maintain(maintainer), "backup")
         elif (
             maintainer.backups
             and not wrong
@@ -206,7 +206,7 @@ class BackupManager:
     async def _maintain(self, maintainer: RepositoryMaintainer) -> None:
         pause_s, self._pause_s = (
             self._pause_s,
-            min(2 * self._pause_s, MAX_BACKOFF_S if maintainer.is_writer else REPOSITORY_CHECK_INTERVAL_S),
+            min(2 * self._pause_s, MAX_BACKUP_BACKOFF_S if maintainer.is_writer else REPOSITORY_CHECK_INTERVAL_S),
         )
         with contextlib.suppress(ResourceProblem):  # the next restore reports the error
             await self._restores.clean_up()
@@ -217,16 +217,16 @@ class BackupManager:
                 self._context.log(failure, level="warning")
             self._failure = failure
         else:
-            self._failure, self._pause_s, pause_s = "", MIN_BACKOFF_S, MIN_BACKOFF_S
+            self._failure, self._pause_s, pause_s = "", MIN_BACKUP_BACKOFF_S, MIN_BACKUP_BACKOFF_S
         finally:
-            self._due_s = running_time_s() + (
+            self._due_s = unfrozen_time_s() + (
                 pause_s if maintainer.is_writer else min(pause_s, REPOSITORY_CHECK_INTERVAL_S)
             )
 
     async def _stop_work(self) -> None:
         work, self._work, self._maintainer = self._work, None, None
         await cancel_tasks(*filter(None, [work]), *self._jobs.running("archive", "backup", "take", "verify"))
-        self._failure, self._trouble, self._pause_s, self._due_s = "", "", MIN_BACKOFF_S, 0.0
+        self._failure, self._trouble, self._pause_s, self._due_s = "", "", MIN_BACKUP_BACKOFF_S, 0.0
         self._check = _StandbyRepositoryChecker(self._repository)
 
     async def stop_primary(self) -> None:
@@ -400,12 +400,12 @@ class _StandbyRepositoryChecker:
 
         An error is reported only after two consecutive failures, because the primary may be modifying the repository.
         """
-        if record == self._verified and running_time_s() < self._due_s:
+        if record == self._verified and unfrozen_time_s() < self._due_s:
             return
         fault = await self._fault(record) if record.timeline and not record.only_reads else ""
         self.problem = fault if self._has_failed else ""
         self._verified, self._has_failed = None if fault else record, bool(fault)
-        self._due_s = running_time_s() + STANDBY_REPO_CHECK_INTERVAL_S
+        self._due_s = unfrozen_time_s() + STANDBY_REPO_CHECK_INTERVAL_S
 
     async def _fault(self, record: BackupRecord) -> str:
         try:

@@ -10,7 +10,7 @@ from quorate.resources.postgresql.backups.adoption import DataOrigin
 from quorate.resources.postgresql.backups.catalog import BackupCatalog
 from quorate.resources.postgresql.backups.record import BackupRecord
 
-WRITER_FILE: Final = "quorate.writer"
+REPOSITORY_WRITER_FILE: Final = "quorate.writer"
 """The file in the archive that holds the `RepositoryWriter`."""
 TAKE_REPOSITORY_COMMAND: Final = "`quorate postgresql take-repository GROUP`"
 
@@ -29,7 +29,7 @@ class RepositoryWriter(Value, frozen=True, kw_only=True):
     foreign_backups: tuple[str, ...] = ()
 
 
-def writer_name(writer: RepositoryWriter | None) -> str:
+def repository_writer_name(writer: RepositoryWriter | None) -> str:
     """Return a printable name for the resource that writes to the backup repository, for use in messages."""
     return printable_text(writer.name)[:100] if writer is not None else "perhaps another resource"
 

@@ -20,7 +20,7 @@ from quorate.resources.postgresql.backups.catalog import (
     parse_catalog,
     parse_history,
 )
-from quorate.resources.postgresql.backups.ownership import WRITER_FILE, RepositoryWriter
+from quorate.resources.postgresql.backups.ownership import REPOSITORY_WRITER_FILE, RepositoryWriter
 from quorate.resources.postgresql.config.backup_properties import (
     ARCHIVE_SCRIPT_NAME,
     PGBACKREST_SEARCH_PATH,
@@ -36,7 +36,7 @@ from quorate.runtime.shell_scripts import ShellScript, read_script, shell_comman
 from quorate.sdk.facilities import CallEnd, FacilityError, Program
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-COMMAND_TIMEOUT_MS: Final = 600_000
+PGBACKREST_TIMEOUT_MS: Final = 600_000
 BACKUP_RESTORE_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 MAX_OUTPUT_BYTES: Final = 32 << 20
 CONFIG_FILE: Final = "pgbackrest.conf"
@@ -62,9 +62,9 @@ ARCHIVE_COMMAND_SCRIPT: Final = read_script(
     DISCARD=_DISCARD,
     SOCKET_FOLDER=SOCKET_DIRECTORY,
 )
-PUT_FILE_SCRIPT: Final = read_script(__file__, "put")
+WRITE_REPO_FILE_SCRIPT: Final = read_script(__file__, "put")
 COMPRESS_OUTPUT_SCRIPT: Final = read_script(__file__, "packed")
-IS_READ_ONLY_SCRIPT: Final = read_script(__file__, "is-read-only")
+CHECK_READ_ONLY_SCRIPT: Final = read_script(__file__, "is-read-only")
 
 
 class Repository:
@@ -116,7 +116,7 @@ class Repository:
         """Return True if the archive is a directory that the server's user cannot write to."""
         if not (directory := local_repository_path(self.options)):
             return False
-        return (await self.shell(IS_READ_ONLY_SCRIPT, f"{directory}/archive/{self._stanza}")).exit_code == 0
+        return (await self.shell(CHECK_READ_ONLY_SCRIPT, f"{directory}/archive/{self._stanza}")).exit_code == 0
 
     async def configure(self, settings: Settings, before_change: Callable[[], Awaitable[None]]) -> None:
         """Rewrite pgBackRest's configuration files if they are outdated. Await `before_change` before any rewrite."""
@@ -163,7 +163,7 @@ class Repository:
             ARCHIVE_SCRIPT_NAME: ARCHIVE_COMMAND_SCRIPT,
         }
 
-    async def run(self, *argv: str, limit_ms: int = COMMAND_TIMEOUT_MS) -> str:
+    async def run(self, *argv: str, limit_ms: int = PGBACKREST_TIMEOUT_MS) -> str:
         """Run a pgBackRest command, and return its output."""
         result = await self.shell(COMPRESS_OUTPUT_SCRIPT, self.wrapper, *argv, timeout_ms=limit_ms)
         if result.exit_code != 0:
@@ -180,7 +180,7 @@ class Repository:
             raise ResourceFailed("the response of pgBackRest is too long") from problem
 
     async def shell(
-        self, script: ShellScript, *arguments: str, timeout_ms: int = COMMAND_TIMEOUT_MS, has_network: bool = True
+        self, script: ShellScript, *arguments: str, timeout_ms: int = PGBACKREST_TIMEOUT_MS, has_network: bool = True
     ) -> CallEnd:
         """Run a shell script as the server's user."""
         argv = shell_command(script, *arguments)
@@ -241,7 +241,7 @@ class Repository:
         too.
         """
         for database in reversed(catalog.databases):
-            if (text := await self._text(database, WRITER_FILE)) is not None:
+            if (text := await self._text(database, REPOSITORY_WRITER_FILE)) is not None:
                 try:
                     return decode(text.encode(), RepositoryWriter)
                 except CorruptData:
@@ -250,7 +250,7 @@ class Repository:
 
     async def put(self, name: str, text: str) -> None:
         """Write a file into the archive of the current database."""
-        result = await self.shell(PUT_FILE_SCRIPT, self.wrapper, name, text)
+        result = await self.shell(WRITE_REPO_FILE_SCRIPT, self.wrapper, name, text)
         if result.exit_code != 0:
             raise ResourceFailed(f"{name} cannot be archived: {result.text}")
 

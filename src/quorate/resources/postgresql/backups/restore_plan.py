@@ -14,7 +14,7 @@ from quorate.resources.postgresql.backups.ownership import (
     has_other_writer,
     lacks_newest_backup,
     max_restore_timeline,
-    writer_name,
+    repository_writer_name,
 )
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.recovery import format_time
@@ -97,7 +97,7 @@ def _candidates(catalog: BackupCatalog, writer: RepositoryWriter | None, target:
 def _warnings(record: BackupRecord, writer: RepositoryWriter | None, ignored: int) -> Iterator[str]:
     if has_other_writer(record, writer):
         yield (
-            f"{writer_name(writer)} writes to this repository; that is right for a rehearsal. "
+            f"{repository_writer_name(writer)} writes to this repository; that is right for a rehearsal. "
             f"Only if this database replaces it, run {TAKE_REPOSITORY_COMMAND}"
         )
     if ignored:

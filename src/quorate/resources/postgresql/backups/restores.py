@@ -17,7 +17,7 @@ from quorate.model.base import encode, replace
 from quorate.model.resources.database_jobs import DatabaseJobRequest, RestoreTarget, ReusableDataDirectory
 from quorate.model.text.amounts import format_size
 from quorate.resources.postgresql.backups.adoption import (
-    WRITE_ORIGIN_SCRIPT,
+    WRITE_DATA_ORIGIN_SCRIPT,
     DataDirectoryReplacer,
     DataOrigin,
     read_system_id,
@@ -31,7 +31,7 @@ from quorate.resources.postgresql.backups.repository import BACKUP_RESTORE_TIMEO
 from quorate.resources.postgresql.backups.restore_plan import RestorePlan, plan_restore
 from quorate.resources.postgresql.config.binaries import find_bindir
 from quorate.resources.postgresql.config.manifest import Settings
-from quorate.resources.postgresql.replication.rebuild import EMPTY_DIRECTORIES_SCRIPT
+from quorate.resources.postgresql.replication.rebuild import CLEAR_DIRECTORIES_SCRIPT
 from quorate.resources.postgresql.server.directories import INCOMPLETE_MARKER_SUFFIX, DirectoryManager
 from quorate.resources.postgresql.server.positions import PrimaryState
 from quorate.runtime.tasks import start_task
@@ -40,8 +40,8 @@ from quorate.sdk.resource_type import ResourceFailed, ResourceProblem
 
 T = TypeVar("T")
 
-SPACE_CHECK_INTERVAL_S: Final = 0.2
-RESTORE_DIR_TAG: Final = "restored-"
+FREE_SPACE_POLL_INTERVAL_S: Final = 0.2
+RESTORED_DIR_PREFIX: Final = "restored-"
 MAX_DISK_HEADROOM_BYTES: Final = 1 << 30
 """The upper bound of the free space that a restore leaves on each disk. Below it, the reserve is 5% of the disk."""
 
@@ -114,7 +114,7 @@ class RestoreRunner:
     async def _run_while_space_left(self, directories: tuple[str, ...], work: Coroutine[object, object, T]) -> T:
         task = start_task(work, "restore", raises=ResourceProblem)
         try:
-            while not (await asyncio.wait({task}, timeout=SPACE_CHECK_INTERVAL_S))[0]:
+            while not (await asyncio.wait({task}, timeout=FREE_SPACE_POLL_INTERVAL_S))[0]:
                 await self._other.run_io(lambda: _require_free_space_reserve(directories))
             return task.result()
         finally:
@@ -125,7 +125,7 @@ class RestoreRunner:
     ) -> ReusableDataDirectory:
         backup = restore_plan.backup
         tablespaces = {
-            number: f"{re.sub(f'/{RESTORE_DIR_TAG}[^/]*$', '', directory)}/{RESTORE_DIR_TAG}{request.id}"
+            number: f"{re.sub(f'/{RESTORED_DIR_PREFIX}[^/]*$', '', directory)}/{RESTORED_DIR_PREFIX}{request.id}"
             for number, directory in backup.tablespaces.items()
         }
         recovery = await self._recovery(there, backup)
@@ -155,7 +155,7 @@ class RestoreRunner:
         writer = await self._repository.read_writer(catalog)
         archived = [one for database in catalog.databases for one in await self._repository.timelines(database)]
         origin = DataOrigin(used_timeline=max(timeline, writer.timeline if writer is not None else 0, *archived))
-        result = await self._repository.shell(WRITE_ORIGIN_SCRIPT, directory, encode(origin).decode())
+        result = await self._repository.shell(WRITE_DATA_ORIGIN_SCRIPT, directory, encode(origin).decode())
         if result.exit_code != 0:
             raise ResourceFailed(f"{directory} cannot be written: {result.text}")
 
@@ -190,16 +190,16 @@ class RestoreRunner:
             directories = [
                 directory
                 for directory in await self._directories.mark_incomplete(there)
-                if directory.endswith(RESTORE_DIR_TAG + job)
+                if directory.endswith(RESTORED_DIR_PREFIX + job)
             ]
-            await self._repository.shell(EMPTY_DIRECTORIES_SCRIPT, *directories, timeout_ms=BACKUP_RESTORE_TIMEOUT_MS)
+            await self._repository.shell(CLEAR_DIRECTORIES_SCRIPT, *directories, timeout_ms=BACKUP_RESTORE_TIMEOUT_MS)
             await self._other.run_io(partial(_remove_empty, directories))
             await self._directories.mark_complete(there)
 
 
 def _unfinished_job_ids(settings: Settings) -> list[str]:
     data = Path(settings.data_directory)
-    begin = f"{data.name}.{RESTORE_DIR_TAG}"
+    begin = f"{data.name}.{RESTORED_DIR_PREFIX}"
     return [
         note.name.removeprefix(begin).removesuffix(INCOMPLETE_MARKER_SUFFIX)
         for note in data.parent.glob(f"{begin}*{INCOMPLETE_MARKER_SUFFIX}")
@@ -208,7 +208,7 @@ def _unfinished_job_ids(settings: Settings) -> list[str]:
 
 def _sibling_settings(settings: Settings, job: str) -> Settings:
     data, log = (
-        directory and f"{directory}.{RESTORE_DIR_TAG}{job}"
+        directory and f"{directory}.{RESTORED_DIR_PREFIX}{job}"
         for directory in (settings.data_directory, settings.wal_directory)
     )
     return replace(settings, data_directory=data, wal_directory=log)

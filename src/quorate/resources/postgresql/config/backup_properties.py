@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind
+from quorate.model.resources.properties import PropertyApplyMode, PropertyDefinition, PropertyForm, PropertyKind
 
 ARCHIVE_SCRIPT_NAME: Final = "pgbackrest-archive"
 """The name of the archive script. pgBackRest refuses to back up unless `archive_command` contains `pgbackrest`."""
@@ -21,7 +21,7 @@ BACKUP_PROPERTIES: Final = (
         example="repo1-path=/mnt/backup/db",
         words="options of pgBackRest, each NAME=value, which turn on backups into a repository that all nodes reach",
         reserved_names=("lock_path", "pg1_host", "pg1_path", "pg1_port", "pg1_socket_path", "pg1_user"),
-        takes_effect=ApplyTime.AT_ONCE,
+        takes_effect=PropertyApplyMode.AT_ONCE,
     ),
     PropertyDefinition(
         name="backup_secrets",
@@ -29,7 +29,7 @@ BACKUP_PROPERTIES: Final = (
         form=PropertyForm.ENVIRONMENT,
         secret=True,
         words="secret options of pgBackRest, each NAME=value, such as repo1-cipher-pass",
-        takes_effect=ApplyTime.AT_ONCE,
+        takes_effect=PropertyApplyMode.AT_ONCE,
     ),
     *(
         PropertyDefinition(
@@ -37,7 +37,7 @@ BACKUP_PROPERTIES: Final = (
             kind=PropertyKind.STRING,
             default=default,
             words=f"when the primary creates {kind} backup, as in a crontab; never if this is empty",
-            takes_effect=ApplyTime.AT_ONCE,
+            takes_effect=PropertyApplyMode.AT_ONCE,
         )
         for name, kind, default in (
             ("backup_schedule", "an incremental", "0 2 * * *"),
@@ -50,14 +50,14 @@ BACKUP_PROPERTIES: Final = (
         default="",
         example="0 5 * * 0",
         words="when the primary's node tries to restore the newest backup, as in a crontab; never if this is empty",
-        takes_effect=ApplyTime.AT_ONCE,
+        takes_effect=PropertyApplyMode.AT_ONCE,
     ),
     PropertyDefinition(
         name="rebuild_from_backup",
         kind=PropertyKind.BOOLEAN,
         default=False,
         words="true if a replica that needs a base backup first tries the newest backup, to spare the primary",
-        takes_effect=ApplyTime.AT_ONCE,
+        takes_effect=PropertyApplyMode.AT_ONCE,
     ),
 )
 

@@ -9,14 +9,14 @@ import msgspec
 from quorate.model.base import replace
 from quorate.model.resources.database_jobs import POSTGRESQL_DATA_DIRECTORY
 from quorate.model.resources.path_use import PathUse
-from quorate.model.resources.properties import ApplyTime, PropertyDefinition, PropertyForm, PropertyKind
+from quorate.model.resources.properties import PropertyApplyMode, PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER_PROPERTY
 from quorate.resources.postgresql.config.backup_properties import BACKUP_PROPERTIES
 from quorate.resources.postgresql.config.managed_settings import MANAGED_SETTINGS
-from quorate.resources.shared_properties import LISTEN_ADDRESSES_PROPERTY, ms_property, port_property
+from quorate.resources.shared_properties import LISTEN_ADDRESSES_PROPERTY, duration_property, port_property
 
-_AT_ONCE: Final = ApplyTime.AT_ONCE
+_AT_ONCE: Final = PropertyApplyMode.AT_ONCE
 """The type itself reloads such a property, or reports it as pending a restart of each replica."""
 
 MANIFEST: Final = Manifest(
@@ -118,7 +118,7 @@ MANIFEST: Final = Manifest(
             words="user that runs PostgreSQL; the administrator of the database has the same name",
         ),
         *(
-            replace(ms_property(name, words, default=30_000, minimum=minimum), takes_effect=_AT_ONCE)
+            replace(duration_property(name, words, default=30_000, minimum=minimum), takes_effect=_AT_ONCE)
             for name, words, minimum in (
                 ("stop_timeout_ms", "longest time for a normal stop; after it, PostgreSQL is killed", 0),
                 (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.resources.existing_data import no_data_error
-from quorate.resources.postgresql.replication.rebuild import EMPTY_DIRECTORIES_SCRIPT
+from quorate.resources.postgresql.replication.rebuild import CLEAR_DIRECTORIES_SCRIPT
 from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.resources.progress import wait_with_progress
@@ -24,7 +24,7 @@ async def create_database(context: Context, folders: DirectoryManager, server: S
     was_interrupted = not (await folders.inspect(settings)).is_complete
     directories = await folders.mark_incomplete(settings)
     if was_interrupted:
-        await server.run(*shell_command(EMPTY_DIRECTORIES_SCRIPT, *directories))
+        await server.run(*shell_command(CLEAR_DIRECTORIES_SCRIPT, *directories))
     usual = ("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--wal-segsize", WAL_SEGMENT_SIZE_MIB)
     log = ("--waldir", settings.wal_directory) if settings.wal_directory else ()
     fixed = ("--pgdata", settings.data_directory, "--username", settings.user, *log)

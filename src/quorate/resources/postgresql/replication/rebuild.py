@@ -24,7 +24,7 @@ from quorate.resources.postgresql.server.statements import (
     TABLESPACE_PATHS_QUERY,
 )
 from quorate.resources.progress import wait_with_progress
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import CallEnd
@@ -32,14 +32,14 @@ from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
 REBUILD_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
-QUERY_TIMEOUT_S: Final = 1.0
+PRIMARY_QUERY_TIMEOUT_S: Final = 1.0
 """The timeout for a query to the primary. It is short so that a pending query cannot delay a failover."""
-MIN_BACKOFF_S: Final = 1.0
-MAX_BACKOFF_S: Final = 300.0
+MIN_REBUILD_BACKOFF_S: Final = 1.0
+MAX_REBUILD_BACKOFF_S: Final = 300.0
 """The backoff after a failed rebuild doubles up to this value. Each attempt costs the primary a checkpoint."""
-PROGRESS_INTERVAL_S: Final = 2.0
+PROGRESS_POLL_INTERVAL_S: Final = 2.0
 """The polling interval for the progress of a base backup."""
-EMPTY_DIRECTORIES_SCRIPT: Final = read_script(__file__, "empty")
+CLEAR_DIRECTORIES_SCRIPT: Final = read_script(__file__, "empty")
 CREATE_TABLESPACES_SCRIPT: Final = read_script(__file__, "make-tablespaces")
 REMOVE_FILES_SCRIPT: Final = read_script(__file__, "remove-files")
 CRASH_RECOVERY_SCRIPT: Final = read_script(__file__, "recover", MAIN=MAIN_CONF)
@@ -67,7 +67,7 @@ class Rebuilder:
         slot = [create_slot_sql(slot_name(self._context.node))] * self._server.syncs_slots
         try:
             rows = await self._query(
-                primary, AWAIT_PROMOTION_SQL, *slot, PRIMARY_STATE_QUERY, timeout_s=QUERY_TIMEOUT_S
+                primary, AWAIT_PROMOTION_SQL, *slot, PRIMARY_STATE_QUERY, timeout_s=PRIMARY_QUERY_TIMEOUT_S
             )
         except QueryFailed as problem:
             place = f"{primary.node} ({primary.address}, port {self._server.settings.port})"
@@ -83,20 +83,24 @@ class Rebuilder:
     async def responds_at(self, primary: Replica, wanted: Settings) -> bool:
         """Return True if the primary responds on the port in `wanted`."""
         try:
-            return bool(await self._query(primary, IS_PRIMARY_QUERY, timeout_s=QUERY_TIMEOUT_S, settings=wanted))
+            return bool(
+                await self._query(primary, IS_PRIMARY_QUERY, timeout_s=PRIMARY_QUERY_TIMEOUT_S, settings=wanted)
+            )
         except QueryFailed:
             return False
 
     async def failover_slots(self, primary: Replica) -> list[str]:
         """Return the logical slots of the primary that should survive a failover. May raise QueryFailed."""
-        return [name for (name,) in await self._query(primary, FAILOVER_SLOTS_QUERY, timeout_s=QUERY_TIMEOUT_S)]
+        return [name for (name,) in await self._query(primary, FAILOVER_SLOTS_QUERY, timeout_s=PRIMARY_QUERY_TIMEOUT_S)]
 
     async def create_tablespaces(self, primary: Replica) -> None:
         """Create directories for the primary's new tablespaces, which the standby needs. May raise ResourceFailed."""
         with contextlib.suppress(QueryFailed):
             directories = [
                 directory
-                for (directory,) in await self._query(primary, TABLESPACE_PATHS_QUERY, timeout_s=QUERY_TIMEOUT_S)
+                for (directory,) in await self._query(
+                    primary, TABLESPACE_PATHS_QUERY, timeout_s=PRIMARY_QUERY_TIMEOUT_S
+                )
             ]
             result = await self._server.run(
                 *shell_command(CREATE_TABLESPACES_SCRIPT, self._server.settings.data_directory, *directories)
@@ -142,7 +146,9 @@ class Rebuilder:
         try:
             tablespaces = [
                 directory
-                for (directory,) in await self._query(primary, TABLESPACE_PATHS_QUERY, timeout_s=QUERY_TIMEOUT_S)
+                for (directory,) in await self._query(
+                    primary, TABLESPACE_PATHS_QUERY, timeout_s=PRIMARY_QUERY_TIMEOUT_S
+                )
             ]
         except QueryFailed as problem:
             raise ResourceFailed(f"the primary does not respond: {problem}") from problem
@@ -153,14 +159,14 @@ class Rebuilder:
     def attempt(self, primary: Replica) -> Iterator[None]:
         """Wrap one rebuild attempt. During the backoff after a failed attempt, re-raise the last error."""
         if self._failed is None or self._failed[0] != primary:
-            self._pause_s = MIN_BACKOFF_S
-        elif running_time_s() < self._next_s:
+            self._pause_s = MIN_REBUILD_BACKOFF_S
+        elif unfrozen_time_s() < self._next_s:
             raise self._failed[1].with_traceback(None)
         try:
             yield
         except ResourceProblem as problem:
-            self._failed, self._next_s = (primary, problem), running_time_s() + self._pause_s
-            self._pause_s = min(2 * self._pause_s, MAX_BACKOFF_S)
+            self._failed, self._next_s = (primary, problem), unfrozen_time_s() + self._pause_s
+            self._pause_s = min(2 * self._pause_s, MAX_REBUILD_BACKOFF_S)
             raise
         else:
             self._failed = None
@@ -234,7 +240,7 @@ class Rebuilder:
 
     async def _empty(self, detail: str, directories: tuple[str, ...]) -> None:
         await self._server.require_unused(self._server.settings)  # a running server may be why pg_rewind failed
-        await self._run(detail, *shell_command(EMPTY_DIRECTORIES_SCRIPT, *directories))
+        await self._run(detail, *shell_command(CLEAR_DIRECTORIES_SCRIPT, *directories))
 
     async def _recover(self) -> CallEnd:
         directories = (self._server.settings.data_directory, str(self._directories.run))
@@ -266,9 +272,11 @@ class Rebuilder:
 
     async def _poll_progress(self, primary: Replica, detail: str) -> None:
         while True:
-            await asyncio.sleep(PROGRESS_INTERVAL_S)
+            await asyncio.sleep(PROGRESS_POLL_INTERVAL_S)
             with contextlib.suppress(QueryFailed):
-                for sent, total in await self._query(primary, BASE_BACKUP_PROGRESS_QUERY, timeout_s=QUERY_TIMEOUT_S):
+                for sent, total in await self._query(
+                    primary, BASE_BACKUP_PROGRESS_QUERY, timeout_s=PRIMARY_QUERY_TIMEOUT_S
+                ):
                     self.progress = f"{detail}: {100 * int(sent) // int(total)} % of {format_size(int(total))}"
 
     async def _run(self, detail: str, program: str, *arguments: str) -> CallEnd:

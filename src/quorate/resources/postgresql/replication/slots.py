@@ -12,7 +12,7 @@ from typing import Final
 from quorate.model.text.amounts import format_size
 from quorate.resources.postgresql.config.configuration import SLOT_PREFIX
 from quorate.resources.postgresql.server.postmaster import Server
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 from quorate.sdk.resource_type import Context
 
 INACTIVE_SLOT_TIMEOUT_S: Final = 30.0
@@ -48,7 +48,7 @@ class SlotManager:
 
     async def maintain_on_primary(self) -> str:
         """Drop the replication slots of absent standbys. Return warnings about user-created slots, or "" if none."""
-        now_s, problems, local = running_time_s(), list[str](), list[str]()
+        now_s, problems, local = unfrozen_time_s(), list[str](), list[str]()
         previous, self._unused_since_s = self._unused_since_s, {}
         for name, is_active, is_local, is_lost, held, room in await self._server.query(PRIMARY_SLOTS_QUERY):
             if name.startswith(SLOT_PREFIX):

@@ -20,7 +20,7 @@ from quorate.resources.postgresql.replication.live_config import LiveConfigManag
 from quorate.resources.postgresql.server import statements
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.resources.progress import report_waiting
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 from quorate.sdk.replicated_type import MembersDoNotFollow
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context
 
@@ -123,7 +123,7 @@ class SyncStandbyManager:
         await self.configure(self._names, self._num_sync)
         positions = await self._server.query(statements.REPLAY_LSNS_QUERY)
         applied = {name.removeprefix(STANDBY_NAME_PREFIX): int(lsn) for _, name, lsn in positions if name}
-        self.lags.record(int(positions[0][0]), applied, running_time_s())
+        self.lags.record(int(positions[0][0]), applied, unfrozen_time_s())
         rows = [
             (node, flush_lsn, end)
             for name, flush_lsn, end in await self._server.query(statements.STREAMING_STANDBYS_QUERY)

@@ -10,7 +10,7 @@ import contextlib
 from typing import Final
 
 from quorate.resources.postgresql.server.postmaster import Server
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import FacilityError
@@ -36,8 +36,8 @@ class DiskWriteChecker:
 
     def start_if_due(self) -> None:
         """Start the next test write to the database's disks in the background, if it is due."""
-        if self._write is None or (self._write.done() and running_time_s() >= self._began_s + WRITE_CHECK_INTERVAL_S):
-            self._began_s, self._write = running_time_s(), start_task(self._run(), "write to the disks of PostgreSQL")
+        if self._write is None or (self._write.done() and unfrozen_time_s() >= self._began_s + WRITE_CHECK_INTERVAL_S):
+            self._began_s, self._write = unfrozen_time_s(), start_task(self._run(), "write to the disks of PostgreSQL")
 
     async def _run(self) -> None:
         with contextlib.suppress(FacilityError, ResourceProblem):
@@ -58,7 +58,7 @@ class DiskWriteChecker:
         """Describe the disk that hangs or rejects writes, or return "" if all disks work."""
         settings = self._server.settings
         timeout_s, disk = settings.disk_timeout_ms / 1000, f"a disk of the database in {settings.data_directory}"
-        if self._write is not None and not self._write.done() and running_time_s() >= self._began_s + timeout_s:
+        if self._write is not None and not self._write.done() and unfrozen_time_s() >= self._began_s + timeout_s:
             return f"{disk} hangs: a write has not finished within {timeout_s:g} s"
         if self._is_reported and not self._error:
             self._is_reported = False

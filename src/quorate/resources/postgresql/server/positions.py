@@ -147,7 +147,7 @@ def _end_of_last_record(begin: int, segment_bytes: int) -> int:
     return end + (_PAGE_HEADER_BYTES if page_end % segment_bytes else _SEGMENT_HEADER_BYTES)
 
 
-def round_down_to_record_end(lsn: int) -> int:
+def round_lsn_out_of_page_header(lsn: int) -> int:
     """Round an LSN that may point into a WAL page header down to the page start. Return other LSNs unchanged."""
     return lsn - lsn % _PAGE_BYTES if lsn % _PAGE_BYTES <= _SEGMENT_HEADER_BYTES else lsn
 

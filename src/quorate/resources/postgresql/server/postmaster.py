@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final, Literal
 
-from quorate.resources.existing_data import require_no_server
+from quorate.resources.existing_data import require_no_unmanaged_server
 from quorate.resources.postgresql.config.configuration import (
     MAIN_CONF,
     SOCKET_DIRECTORY,
@@ -29,20 +29,20 @@ from quorate.resources.postgresql.config.tls import CA_FILE, MERGED_CA_FILE, cus
 from quorate.resources.postgresql.server.positions import HOT_STANDBY_LIMIT_SETTINGS, ControlData, parse_control_data
 from quorate.resources.postgresql.server.session import QueryFailed, Row, Session
 from quorate.resources.postgresql.server.statements import IS_REPLAY_PAUSED_QUERY, NO_TRANSACTION_TIMEOUT_SQL
-from quorate.resources.progress import wait_with_progress, with_timeout
-from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, PortChecker
+from quorate.resources.progress import await_with_timeout, wait_with_progress
+from quorate.resources.server_ports import IPV4_WILDCARD, IPV6_WILDCARD, PortChecker
 from quorate.resources.server_processes import ServerSearchKey
-from quorate.runtime.clock import running_time_s
+from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import CallEnd, CannotStart, HoldRefused, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
-PROGRAM_TIMEOUT_MS: Final = 20_000
+PG_UTILITY_TIMEOUT_MS: Final = 20_000
 QUERY_TIMEOUT_S: Final = 20.0
 MIN_READY_POLL_INTERVAL_S: Final = 0.005
 MAX_READY_POLL_INTERVAL_S: Final = 0.5
-KILL_TIMEOUT_S: Final = 10.0
+SERVER_KILL_TIMEOUT_S: Final = 10.0
 """How long killed processes may take to exit. After that, they are assumed to be blocked on a disk."""
 MIN_SLOT_SYNC_VERSION: Final = "17"
 
@@ -148,7 +148,7 @@ class Server:
     async def start(self, *, standby: bool) -> None:
         """Start the server, and return immediately. With `standby`, it stays in recovery until it is promoted."""
         await self.kill()
-        self._ports, self._start_fault = server_ports(self.settings), ""
+        self._ports, self._start_fault = postgres_port_checker(self.settings), ""
         try:
             await self._ports.require_free()
         finally:  # if a server with our data has the port, that error wins: it is no reason for a failover
@@ -177,7 +177,7 @@ class Server:
         binary = Program(
             arguments=argv, environment=variables, user=settings.user, uses_cluster=False, oom_score_adj=OOM_SCORE_ADJ
         )
-        result = await self._call(binary, PROGRAM_TIMEOUT_MS)
+        result = await self._call(binary, PG_UTILITY_TIMEOUT_MS)
         if result.exit_code != 0:
             raise ResourceFailed(f"PostgreSQL was not started: {result.text}")
         assert self._sandbox is not None
@@ -192,7 +192,9 @@ class Server:
         Call this only while this resource's server is stopped.
         """
         await self._require_killed()
-        await require_no_server(ServerSearchKey("postgresql", directory or settings.data_directory, settings.user))
+        await require_no_unmanaged_server(
+            ServerSearchKey("postgresql", directory or settings.data_directory, settings.user)
+        )
 
     async def remove_stale_lock(self) -> None:
         """Remove the stale `postmaster.pid` of a crashed server. Raise CannotComeOnlineHere if a server runs.
@@ -332,7 +334,7 @@ class Server:
         program: str,
         *arguments: str,
         environment: Mapping[str, str] | None = None,
-        limit_ms: int = PROGRAM_TIMEOUT_MS,
+        limit_ms: int = PG_UTILITY_TIMEOUT_MS,
     ) -> CallEnd:
         """Run a PostgreSQL utility, or a program at an absolute path, and wait for it to exit."""
         argv = (str(self._programs() / program), *arguments)
@@ -366,7 +368,7 @@ class Server:
             self._context.log(f"the main process of PostgreSQL cannot be reached: {refusal}", level="warning")
             await self.kill()
             return False
-        ended = with_timeout(self.settings.stop_timeout_ms / 1000, self._wait_for_exit())
+        ended = await_with_timeout(self.settings.stop_timeout_ms / 1000, self._wait_for_exit())
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:
@@ -400,12 +402,14 @@ class Server:
         sandbox, self._sandbox = self._sandbox, None
         if sandbox is not None:
             self._killed = start_task(sandbox.kill(), "end of PostgreSQL")
-            self._killed_s = running_time_s()
+            self._killed_s = unfrozen_time_s()
         await self._wait_for_killed()
 
     async def _wait_for_killed(self) -> bool:
         if self._killed is not None and not self._killed.done():
-            await asyncio.wait({self._killed}, timeout=max(0.0, self._killed_s + KILL_TIMEOUT_S - running_time_s()))
+            await asyncio.wait(
+                {self._killed}, timeout=max(0.0, self._killed_s + SERVER_KILL_TIMEOUT_S - unfrozen_time_s())
+            )
         return self._killed is None or self._killed.done()
 
     async def _require_killed(self) -> None:
@@ -428,10 +432,10 @@ class Server:
             self._on_end()
 
 
-def server_ports(settings: Settings) -> PortChecker:
+def postgres_port_checker(settings: Settings) -> PortChecker:
     """Return a checker for the addresses and port on which the server must listen."""
     hosts = [word.strip(' "') for entry in settings.listen_addresses for word in entry.split(",")]
-    return PortChecker((ALL_IPV4, ALL_IPV6) if "*" in hosts else hosts, settings.port)
+    return PortChecker((IPV4_WILDCARD, IPV6_WILDCARD) if "*" in hosts else hosts, settings.port)
 
 
 async def accepts_clients(socket_path: str, user: str, timeout_s: float) -> bool:

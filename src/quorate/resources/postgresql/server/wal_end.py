@@ -13,15 +13,15 @@ from quorate.resources.postgresql.server.positions import (
     WalStatus,
     format_lsn,
     parse_wal_status,
-    round_down_to_record_end,
+    round_lsn_out_of_page_header,
 )
 from quorate.resources.postgresql.server.postmaster import REPLICATION_CONNINFO, Server
 from quorate.resources.postgresql.server.session import QueryFailed, QueryRejected
 from quorate.resources.postgresql.server.statements import UNBLOCK_REPLAY_SQL, newest_segment_query
 from quorate.sdk.replicated_type import ReplicaPosition
 
-WAL_END_TIMEOUT_S: Final = 1.0
-POLL_INTERVAL_S: Final = 0.01
+FIND_WAL_END_TIMEOUT_S: Final = 1.0
+WAL_POLL_INTERVAL_S: Final = 0.01
 
 
 class WalInspector:
@@ -46,15 +46,15 @@ class WalInspector:
 
     async def end_of_primary(self) -> ReplicaPosition | None:
         """Wait until the newest WAL record is flushed, and return its end position. Return None on timeout."""
-        newest, deadline_s = 0, asyncio.get_running_loop().time() + WAL_END_TIMEOUT_S
+        newest, deadline_s = 0, asyncio.get_running_loop().time() + FIND_WAL_END_TIMEOUT_S
         while asyncio.get_running_loop().time() < deadline_s:
             state = await self.state()
             if state is None or state.flush_lsn is None:
                 return None
-            newest = newest or round_down_to_record_end(state.newest_lsn)
+            newest = newest or round_lsn_out_of_page_header(state.newest_lsn)
             if newest <= state.flush_lsn:
                 return ReplicaPosition(state.system_id, (state.generation, newest))
-            await asyncio.sleep(POLL_INTERVAL_S)
+            await asyncio.sleep(WAL_POLL_INTERVAL_S)
         return None
 
     async def end_of_standby(self, *, follows: bool) -> WalStatus | None:
@@ -63,7 +63,7 @@ class WalInspector:
         Set `follows` if the standby streams from a primary, so that replay lag is accepted. Otherwise this waits until
         all local WAL is replayed, and terminates queries that block replay and could delay a failover.
         """
-        deadline_s = asyncio.get_running_loop().time() + WAL_END_TIMEOUT_S
+        deadline_s = asyncio.get_running_loop().time() + FIND_WAL_END_TIMEOUT_S
         while asyncio.get_running_loop().time() < deadline_s:
             state = await self.state(standby=True)
             if state is not None and state.is_standby and await self._is_end(state, follows=follows):
@@ -73,7 +73,7 @@ class WalInspector:
             if state is not None and not follows:
                 with contextlib.suppress(QueryFailed):
                     await self._server.query(UNBLOCK_REPLAY_SQL)
-            await asyncio.sleep(POLL_INTERVAL_S)
+            await asyncio.sleep(WAL_POLL_INTERVAL_S)
         return None
 
     async def _is_end(self, state: WalStatus, *, follows: bool) -> bool:
