@@ -15,7 +15,7 @@ LIMITS: Final = (
     "api.app.NODE_QUERY_TIMEOUT_S",
     "api.handlers.preflight_handlers.FIRST_RESPONSE_TIMEOUT_S",
     "api.handlers.preflight_handlers.REMAINING_RESPONSES_TIMEOUT_S",
-    "api.listeners.identity.UNAUTHENTICATED_TIMEOUT_S",
+    "api.listeners.identity.UNAUTHENTICATED_CONN_TTL_S",
     "api.listeners.unauthenticated.HANDSHAKE_TIMEOUT_S",
     "cli.preflight.PREFLIGHT_TIMEOUT_S",
     "client.connection.FIRST_RESPONSE_TIMEOUT_S",

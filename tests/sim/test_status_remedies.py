@@ -19,7 +19,7 @@ from quorate.model.problems import Problem
 
 @dataclass
 class Look:
-    """A simulated node, as its status sees it (`control.execution.read_context.Reading`)."""
+    """A simulated node, as its status sees it (`control.execution.read_context`)."""
 
     world: World
     node: int = 1

@@ -174,7 +174,7 @@ def test_wheel_has_the_scripts_and_nothing_from_outside_the_package() -> None:
     assert [file for file in files if not file.is_relative_to(root / "src/quorate")] == []
 
 
-SLOW_TO_IMPORT = {*HOMES, "asyncio", "hashlib", "importlib", "logging", "ssl", "subprocess"} - {"msgspec"}
+SLOW_TO_IMPORT = {*HOMES, "asyncio", "hashlib", "hmac", "importlib", "logging", "ssl", "subprocess"} - {"msgspec"}
 
 
 def test_command_line_imports_inside_a_function_only_what_is_slow_to_import(graph: grimp.ImportGraph) -> None:

@@ -148,7 +148,7 @@ def test_reasons_of_the_source_are_those_of_the_catalogue() -> None:
 
 
 def test_causes_and_proofs_of_the_source_are_those_of_the_catalogue() -> None:
-    place_of = {"stop_assignment": 2, "run_assignment": 3, "hold_or_preempt": 3}
+    place_of = {"build_stop_assignment": 2, "build_run_assignment": 3, "hold_or_preempt": 3}
     given = [
         *(words_in(call.args[at]) for name, at in place_of.items() for _, call in calls_of("core/failover", name)),
         *(words_in(k.value) for _, call in calls_of("core", "Assignment") for k in call.keywords if k.arg == "cause"),

@@ -11,7 +11,6 @@ from pathlib import Path
 
 import click
 
-from quorate.adapters.encryption import derive_passphrase_key
 from quorate.cli import prompts
 from quorate.cli.session import parse_pairs, refuse_options
 from quorate.model.backup.archive import ScryptParameters
@@ -88,6 +87,8 @@ def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, ne
 
     Raise Refused if no key can be derived.
     """
+    from quorate.adapters.encryption import derive_passphrase_key
+
     if path is not None:
         refuse_options("with --passphrase-file", "ask")
         value = read_secret("--passphrase-file", path)[0]

@@ -200,7 +200,8 @@ class _Walk:
             if self._only_guarded and not guarded:
                 directory = os.readlink(f"/proc/self/fd/{self.directory}")  # noqa: PTH115 - see above
                 raise UnsafePath(
-                    f"{describe_non_root_writers(self.directory) or 'another user'} can change the directory {directory}"
+                    f"{describe_non_root_writers(self.directory) or 'another user'} can change the directory "
+                    f"{directory}"
                 )
             if status is not None and stat.S_ISLNK(status.st_mode) and (self._remaining or follow):
                 self._follow_link(name, status, guarded=guarded)

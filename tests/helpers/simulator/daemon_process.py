@@ -46,7 +46,7 @@ from simulator.resource_host import Inventory, SimHost, State
 from simulator.store import SimStore
 
 READ_PAUSE_S = 0.1
-"""How long the daemon waits before it tries to read the store again, as in `node.daemon.READ_PAUSE_S`."""
+"""How long the daemon waits before it tries to read the store again, as in `node.daemon`."""
 WATCH_RETRY_S = 0.05
 
 

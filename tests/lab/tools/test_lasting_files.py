@@ -36,7 +36,11 @@ AUTO = "postgresql.auto.conf"
 START = script(postgresql.START_SCRIPT, ".", "/nowhere", "", "", "/^fsync/d", "true")
 CASES = {
     # what is on the disk before; the change; what must be true after the power loss
-    "file of a node": ("", python("node.config.identity", "write_file_atomically(Path('a/b'), b'new')"), "grep new a/b"),
+    "file of a node": (
+        "",
+        python("node.config.identity", "write_file_atomically(Path('a/b'), b'new')"),
+        "grep new a/b",
+    ),
     "identity of an evicted node": (
         "mkdir -p var/lib/quorate",
         python("node.config.retired_state", "archive_state(root, 'node-2')"),

@@ -14,11 +14,11 @@ SENTINEL = """
 import os, selectors, sys
 from pathlib import Path
 from quorate.node.config.paths import FilePaths
-from quorate.node.sentinel.next_program import Reexecutor
+from quorate.node.sentinel.next_program import SentinelReexec
 from quorate.wire.sentinel_channel import ReplaceProgram
 
 os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(10))
-program = Reexecutor(
+program = SentinelReexec(
     FilePaths(Path(sys.argv[1])),
     {"lock_memory": False},
     selectors.DefaultSelector(),

@@ -1,7 +1,7 @@
 """Choose the change-history records and expired tokens to delete, by age and by count (decision 0073).
 
-Records younger than `MIN_HISTORY_RETENTION_S` are always kept, so that a client that lost a response can check whether its
-change was committed.
+Records younger than `MIN_HISTORY_RETENTION_S` are always kept, so that a client that lost a response can check whether
+its change was committed.
 """
 
 from __future__ import annotations

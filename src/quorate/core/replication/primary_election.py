@@ -63,8 +63,8 @@ def without_discarded_replicas(
 ) -> dict[int, ReplicationPosition]:
     """Filter out the positions of replicas whose changes were discarded when data loss was accepted.
 
-    Such a replica can look more advanced than the current data. Call this only if `missing_position_reports` is empty, because
-    only then do the reporting synchronous replicas have every acknowledged change.
+    Such a replica can look more advanced than the current data. Call this only if `missing_position_reports` is empty,
+    because only then do the reporting synchronous replicas have every acknowledged change.
     """
     highest = max((position[:1] for node, position in positions.items() if record.relies_on(node)), default=None)
     return {node: position for node, position in positions.items() if highest is None or position[:1] <= highest}

@@ -28,7 +28,8 @@ class LightWitnessRecord(Value, frozen=True, kw_only=True):
     cluster: str
     generation: int
     holder: int
-    """The number of the only node that may continue alone, or BOTH or CLOSED."""
+    """The number of the only node that may continue alone, or `WITNESS_ALLOWS_EITHER_NODE` or
+    `WITNESS_ALLOWS_NO_NODE`."""
     claim: str
 
 

@@ -18,7 +18,7 @@ from quorate.model.resources.properties import MAX_PARSED_VALUE_LENGTH
 
 DependencyExpression = tuple[tuple[str, ...], ...]
 
-NAME_TOKEN_DESCRIPTION: Final = "a name"
+EXPECTED_NAME_TEXT: Final = "a name"
 
 _TOKEN: Final = re.compile(r"\[[^\[\]]*\]|[(),]|[^\s\[\](),]+|\S")
 _WORDS: Final = frozenset({"and", "or", "(", ")", ",", "]", ""})
@@ -78,13 +78,13 @@ class _Parser:
         if _is_name(word):
             return self._name(word, place)
         if word != "(":
-            self._fault(word, place, NAME_TOKEN_DESCRIPTION)
+            self._fault(word, place, EXPECTED_NAME_TEXT)
             return ()
         found: dict[str, None] = {}
         while True:
             word, place = self._next()
             if not _is_name(word):
-                self._fault(word, place, NAME_TOKEN_DESCRIPTION)
+                self._fault(word, place, EXPECTED_NAME_TEXT)
                 self._skip_parenthesis()
                 return tuple(found)
             found |= dict.fromkeys(self._name(word, place))
@@ -108,7 +108,7 @@ class _Parser:
         name = word[1:-1].strip()
         if word.endswith("]") and name:
             return (name,)
-        self._fault(word, place, NAME_TOKEN_DESCRIPTION)
+        self._fault(word, place, EXPECTED_NAME_TEXT)
         if not word.endswith("]"):
             self.at = len(self.tokens)
         return ()

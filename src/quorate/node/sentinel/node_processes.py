@@ -147,7 +147,8 @@ class ProcessSupervisor:
         """Kill the processes that are stopped by SIGSTOP, or that ignore a request to exit."""
         for name in self.children.find_hung(now):
             log(
-                f"process {name} was suspended, or did not exit on request, for {CHILD_HANG_TIMEOUT_S:.0f} s; it is killed"
+                f"process {name} was suspended, or did not exit on request, for {CHILD_HANG_TIMEOUT_S:.0f} s; "
+                "it is killed"
             )
             self.children.kill(name)
 

@@ -199,7 +199,8 @@ class RepositoryMaintainer:
                 )
             elif writer is not None and not writer.id:
                 await self._pause_archiving(
-                    f"{REPOSITORY_WRITER_FILE} in the repository is damaged, so WAL fills the disk; run {TAKE_REPOSITORY_COMMAND}"
+                    f"{REPOSITORY_WRITER_FILE} in the repository is damaged, so WAL fills the disk; run "
+                    f"{TAKE_REPOSITORY_COMMAND}"
                 )
             else:
                 await self._pause_archiving(
@@ -236,7 +237,8 @@ class RepositoryMaintainer:
                 continue
             if not take_over:
                 await self._pause_archiving(
-                    f"{repository_writer_name(writer)} writes to repo{further.number}, so WAL fills the disk; if this database "
+                    f"{repository_writer_name(writer)} writes to repo{further.number}, so WAL fills the disk; "
+                    "if this database "
                     f"replaces it, run {TAKE_REPOSITORY_COMMAND}; else remove repo{further.number} from backup_options"
                 )
             await self._require_continuation(further, catalog, writer, wal, origin)
@@ -282,7 +284,8 @@ class RepositoryMaintainer:
         )
         if is_ahead or has_moved or await find_diverged_timeline(repository, database, wal):
             raise ResourceFailed(
-                f"{repository_writer_name(writer)} has archived a timeline that this database would use, too; restore again and "
+                f"{repository_writer_name(writer)} has archived a timeline that this database would use, too; "
+                "restore again and "
                 "then take the repository, or keep these data and set another stanza in backup_options"
             )
 
