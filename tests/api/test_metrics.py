@@ -19,7 +19,7 @@ from servers.rest_server import Rest, codes, rest_server
 
 from quorate.control.groups.group import start_group, stop_group
 from quorate.control.groups.maintenance import set_group_maintenance
-from quorate.core.authority.messages import Heard, Peer, Report
+from quorate.core.authority.messages import Peer, PeerObservation, SentinelReport
 from quorate.core.network.paths import PathState
 from quorate.model import keys
 from quorate.model.backup.archive import BackupStatus
@@ -96,9 +96,9 @@ async def test_group_that_people_keep_offline_or_in_maintenance_does_not_count_a
 
 
 async def test_only_a_node_that_hears_no_coordinator_describes_the_cluster_beside_the_coordinator(rest: Rest) -> None:
-    def report(*, lease_s: float, silent: bool) -> Report:
-        heard = Heard(Peer(2, "2.a"), epoch=1, up=True, acting=True, silent=silent)
-        return Report(1, 0.0, "1.a", boot_time_s() + lease_s, "", 0, acting=False, heard=(heard,))
+    def report(*, lease_s: float, silent: bool) -> SentinelReport:
+        heard = PeerObservation(Peer(2, "2.a"), epoch=1, up=True, acting=True, silent=silent)
+        return SentinelReport(1, 0.0, "1.a", boot_time_s() + lease_s, "", 0, acting=False, heard=(heard,))
 
     rest.world.is_coordinator = False
     rest.world.last_report = report(lease_s=60, silent=False)

@@ -16,7 +16,7 @@ from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.control.execution.executor import wait_for_cache
 from quorate.control.queries.status import cluster_status
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.records import Put
@@ -24,7 +24,7 @@ from quorate.node.etcd.member_health import DATA_COMPARISON_RETRY_S, IDLE_POLL_I
 from quorate.node.etcd.port_check import PortConflictDetector
 from quorate.node.etcd.rollback_guard import RollbackGuard
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.sentinel_channel import EndProcess
+from quorate.wire.sentinel_channel import StopProcess
 
 pytestmark = pytest.mark.etcd
 
@@ -126,12 +126,12 @@ async def test_older_member_is_stopped_only_if_it_has_no_leader_at_that_moment(
             age = RollbackGuard(context, no_copy, listed)
             for _ in range(2):
                 age.record_progress(0xB1, 7, led=False)
-            newer = Heard(
+            newer = PeerObservation(
                 Peer(2, "2.a"), epoch=0, up=False, acting=False, silent=False, seen_log=RaftLogPosition("b1", 70)
             )
             context.report = dataclasses.replace(REPORT, heard=(newer,))
             await age.check()
-            assert (EndProcess("etcd") in context.sent) != has_leader
+            assert (StopProcess("etcd") in context.sent) != has_leader
 
 
 async def test_working_member_is_asked_less_often_while_nothing_changes(world: NodeInMemory, tmp_path: Path) -> None:

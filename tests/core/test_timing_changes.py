@@ -8,7 +8,7 @@ import pytest
 from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
 
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import DEFAULT_TIMINGS, WIDE_TIMINGS, Timings
 from quorate.core.incidents.lease_expiry import LEASE_REGAIN_REPORT_DELAY_S, LeaseExpiryTracker, suspension_downtime_s
@@ -87,7 +87,7 @@ def with_groups() -> Cluster:
 def test_node_that_hears_a_suspended_node_knows_which_groups_are_frozen() -> None:
     view = with_groups().view
     update_node_liveness(
-        view, 1, replace(REPORT, heard=(Heard(Peer(2, "2.a"), 1, True, False, False, suspended=True),))
+        view, 1, replace(REPORT, heard=(PeerObservation(Peer(2, "2.a"), 1, True, False, False, suspended=True),))
     )
     assert (set(view.suspended_nodes), set(view.suspended_groups)) == ({2}, {"calm"})
     assert suspend_obstacle(view, "strict") == "the type of resource strict-program does not allow it"
@@ -108,7 +108,7 @@ def test_node_reports_an_outages_length_and_advises_a_lease_for_its_killed_group
     """If packets still arrive, the clients were served until the lease ended."""
     cluster = with_groups()
     lapses = LeaseExpiryTracker(2, cluster.view, iter(packets).__next__)
-    other = Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
+    other = PeerObservation(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
     lapses.handle_report(replace(REPORT, now=7.9, heard=(other,)), WALL_S + 7.9)
     lapsed = replace(REPORT, now=9.0, lapsed_at=9.0, lease_until=9.0, suspended=("calm",), heard=(other,))
     lapses.handle_report(lapsed, WALL_S + 9.0)
@@ -132,7 +132,7 @@ def test_node_that_had_to_kill_all_its_groups_advises_a_lease(stalled_at: float,
     cluster = with_groups()
     lapses, other = (
         LeaseExpiryTracker(2, cluster.view, int),
-        Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6),
+        PeerObservation(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6),
     )
     lapses.handle_report(replace(REPORT, now=7.0, incarnation="2.a"), WALL_S)
     lapsed = replace(REPORT, incarnation="2.a", lapsed_at=9.0, stalled_at=stalled_at, stalled_s=2.0, heard=(other,))

@@ -34,7 +34,7 @@ from quorate.api.inputs import parse_body
 from quorate.control.backup.restore_checks import validate_backup_objects
 from quorate.control.backup.restore_contents import read_contents
 from quorate.control.execution.names import unknown_name_error
-from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Peer, SuspendLimits
+from quorate.core.authority.messages import Acknowledgement, GroupSuspendLimit, Heartbeat, Peer, SuspendLimits
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.network.sessions import SessionHeader
 from quorate.core.quorum.member_health import find_failure_cause, parse_fsync_metrics
@@ -197,10 +197,10 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         channel.decode,
         (
             channel.encode(channel.MemberProgress(RaftLogPosition("a", 1), in_use=True, led=True)),
-            channel.encode(channel.Pace(FAST_TIMINGS, {2: (50.0, 150.0)})),
-            channel.encode(SuspendLimits((GroupLimit("g", 60.0, ("r",)),))),
+            channel.encode(channel.SetHeartbeatTimings(FAST_TIMINGS, {2: (50.0, 150.0)})),
+            channel.encode(SuspendLimits((GroupSuspendLimit("g", 60.0, ("r",)),))),
         ),
-        (channel.BadLine,),
+        (channel.ChannelProtocolError,),
     ),
     "order to the quorum keeper": Parser(
         lambda data: decode(data, quorum_channel.StorageOrder), (quorum_channel.encode(ORDER),), (CorruptData,)

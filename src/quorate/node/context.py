@@ -16,7 +16,7 @@ from weakref import WeakKeyDictionary
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.messages import Member
 from quorate.core.authority.membership import Membership
-from quorate.core.authority.messages import Heard, Report
+from quorate.core.authority.messages import PeerObservation, SentinelReport
 from quorate.core.network.discovery import networks_without_heartbeats, timings_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.nodes import NodeSpec
@@ -75,7 +75,7 @@ class NodeContext:
         self.prevents_quorum = prevents_quorum
         """True if this node may join an active cluster, but never forms a cluster."""
         self.timings = timings_of(saved_cluster.cluster)
-        self.report: Report | None = None
+        self.report: SentinelReport | None = None
         """The latest report of the sentinel. None if the sentinel has not reported yet."""
         self.processes: dict[str, int] = {}
         """The PIDs of this node's processes by name, as the sentinel last reported them. Empty before its report."""
@@ -150,7 +150,7 @@ class NodeContext:
         """Return the seconds since etcd last reported a change. Before the first read, count from daemon start."""
         return boot_time_s() - (self.cache_updated_at or self._began)
 
-    def heard(self) -> tuple[Heard, ...]:
+    def heard(self) -> tuple[PeerObservation, ...]:
         """Return the heartbeat status of each peer, as the node's supervisor (the sentinel) last reported it."""
         return self.report.heard if self.report is not None else ()
 

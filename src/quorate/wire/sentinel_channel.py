@@ -1,6 +1,6 @@
 """The JSON-lines protocol between a node's daemon and its sentinel, the supervisor that enforces the lease.
 
-The sentinel listens, and the daemon connects. The sentinel first sends a `Report`, so that a restarted daemon learns
+The sentinel listens, and the daemon connects. The sentinel first sends a `SentinelReport`, so that a restarted daemon learns
 the current state (design §2). `core.authority.messages` defines further messages. The sentinel loads this module, so
 use only the standard library.
 """
@@ -13,7 +13,16 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any, Final, Protocol
 
-from quorate.core.authority.messages import GroupLimit, Heard, Order, Peer, Renewal, Report, SuspendLimits, Unsettled
+from quorate.core.authority.messages import (
+    GroupSuspendLimit,
+    InDoubtTransaction,
+    Peer,
+    PeerObservation,
+    RenewLease,
+    SentinelDesiredState,
+    SentinelReport,
+    SuspendLimits,
+)
 from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.core.network.paths import PathState
 from quorate.model.quorum.member_log import RaftLogPosition
@@ -24,12 +33,12 @@ MAX_LINE_BYTES: Final = 1 << 20
 
 
 @dataclass(frozen=True, slots=True)
-class Progress:
+class DaemonKeepalive:
     """A keepalive that tells the node's supervisor (the sentinel) that the daemon is not hung."""
 
 
 @dataclass(frozen=True, slots=True)
-class Peers:
+class SetPeerAddresses:
     """Tells the node's supervisor process, which sends the heartbeats, the addresses of all nodes.
 
     `addresses` has one address per node and network. `fabric` has each node's network-independent address. `metrics`
@@ -43,7 +52,7 @@ class Peers:
 
 
 @dataclass(frozen=True, slots=True)
-class Pace:
+class SetHeartbeatTimings:
     """Sends the heartbeat timings to the node's supervisor process, which sends the heartbeats.
 
     `timings` applies to peers in the same subnet. `peers` maps each node to its heartbeat interval and failure
@@ -55,14 +64,14 @@ class Pace:
 
 
 @dataclass(frozen=True, slots=True)
-class Paths:
+class NetworkPathsReport:
     """Tells the daemon which network paths to other nodes work. Sent on every change and every second."""
 
     paths: tuple[PathState, ...]
     duplicate_nodes: tuple[int, ...] = ()
     """Node numbers that two machines both claim."""
     stalled_services: tuple[int, ...] = ()
-    """Nodes whose daemons have stalled. Not in `Report`, where the previous daemon would reject it during an
+    """Nodes whose daemons have stalled. Not in `SentinelReport`, where the previous daemon would reject it during an
     upgrade."""
 
 
@@ -81,7 +90,7 @@ class MemberProgress:
 
 
 @dataclass(frozen=True, slots=True)
-class HeartbeatKeys:
+class ReloadHeartbeatKeys:
     """Tells the node's supervisor process that the heartbeat key file has changed."""
 
 
@@ -110,7 +119,7 @@ class RunConsole:
 
 
 @dataclass(frozen=True, slots=True)
-class EndProcess:
+class StopProcess:
     """Tells the node's supervisor (the sentinel) to stop a process and not to restart it."""
 
     name: str
@@ -124,12 +133,12 @@ class RestartProcess:
 
 
 @dataclass(frozen=True, slots=True)
-class CopyState:
+class DumpState:
     """Tells the node's supervisor to dump its state, to test before an upgrade that the new release loads it."""
 
 
 @dataclass(frozen=True, slots=True)
-class ReplaceProgram:
+class ReexecSentinel:
     """Tells the node's supervisor to re-exec itself as another Quorate release, and then restart the daemon."""
 
     python: str
@@ -139,14 +148,14 @@ class ReplaceProgram:
 
 
 @dataclass(frozen=True, slots=True)
-class StateCopied:
+class UpgradeStepResult:
     """The supervisor process's reply to an upgrade request. `problem` is empty on success."""
 
     problem: str = ""
 
 
 @dataclass(frozen=True, slots=True)
-class CarryOutDrill:
+class InjectFailure:
     """Tells the node's supervisor (the sentinel) to inject a failure, to test failover (decision 0189).
 
     `crash` kills a resource's processes, `kill` kills the whole node, and `isolate` blocks all traffic from and to the
@@ -159,7 +168,7 @@ class CarryOutDrill:
 
 
 @dataclass(frozen=True, slots=True)
-class ServiceEnds:
+class DaemonExiting:
     """Tells the node's supervisor (the sentinel) that the daemon is about to exit.
 
     If `stop_node` is True, the node has left the cluster, so the sentinel stops all processes and exits. If
@@ -178,7 +187,7 @@ class StopNode:
 
 
 @dataclass(frozen=True, slots=True)
-class Processes:
+class ProcessListReport:
     """Tells the daemon the names and PIDs of the running processes, on every change."""
 
     running: dict[str, int]
@@ -189,28 +198,28 @@ class Processes:
 
 
 ToSentinel = (
-    Order
-    | Renewal
+    SentinelDesiredState
+    | RenewLease
     | SuspendLimits
-    | Progress
-    | Peers
-    | Pace
+    | DaemonKeepalive
+    | SetPeerAddresses
+    | SetHeartbeatTimings
     | MemberProgress
-    | HeartbeatKeys
+    | ReloadHeartbeatKeys
     | RunProcess
     | RunHost
     | RunConsole
-    | EndProcess
+    | StopProcess
     | RestartProcess
-    | CarryOutDrill
-    | CopyState
-    | ReplaceProgram
-    | ServiceEnds
+    | InjectFailure
+    | DumpState
+    | ReexecSentinel
+    | DaemonExiting
 )
-ToDaemon = Report | StopNode | Processes | Paths | StateCopied
+ToDaemon = SentinelReport | StopNode | ProcessListReport | NetworkPathsReport | UpgradeStepResult
 
 
-class BadLine(Exception):
+class ChannelProtocolError(Exception):
     """Raised if the peer violates the protocol. The connection must be closed."""
 
 
@@ -229,13 +238,13 @@ def _fields(part: _Frozen) -> dict[str, object]:
     `dataclasses.asdict` is not used, because its deep copies took a fifth of this process's CPU time.
     """
     fields = {name: getattr(part, name) for name in part.__slots__}
-    if isinstance(part, Report):
+    if isinstance(part, SentinelReport):
         fields["heard"] = [*map(_text_of_heard, part.heard)]
     return fields
 
 
 @lru_cache(maxsize=PEER_CACHE_SIZE)
-def _text_of_heard(one: Heard) -> str:
+def _text_of_heard(one: PeerObservation) -> str:
     return json.dumps(one)
 
 
@@ -243,20 +252,20 @@ def _peers(raw: list[list[Any]]) -> tuple[Peer, ...]:
     return tuple(Peer(*peer) for peer in raw)
 
 
-def _unsettled(raw: list[dict[str, Any]]) -> tuple[Unsettled, ...]:
-    return tuple(Unsettled(**{**item, "peer": Peer(*item["peer"])}) for item in raw)
+def _unsettled(raw: list[dict[str, Any]]) -> tuple[InDoubtTransaction, ...]:
+    return tuple(InDoubtTransaction(**{**item, "peer": Peer(*item["peer"])}) for item in raw)
 
 
-def _order(raw: dict[str, Any]) -> Order:
+def _order(raw: dict[str, Any]) -> SentinelDesiredState:
     names = ("acknowledge", "admitting", "required", "watched", "members", "may_rest")
     lists = {name: _peers(raw[name]) for name in names}
     times = None if raw["lease_times"] is None else LeaseTimes(*map(float, raw["lease_times"]))
-    return Order(**{**raw, **lists, "unsettled": _unsettled(raw["unsettled"]), "lease_times": times})
+    return SentinelDesiredState(**{**raw, **lists, "unsettled": _unsettled(raw["unsettled"]), "lease_times": times})
 
 
 @lru_cache(maxsize=PEER_CACHE_SIZE)
-def _heard(text: str) -> Heard:
-    one = Heard(*json.loads(text))
+def _heard(text: str) -> PeerObservation:
+    one = PeerObservation(*json.loads(text))
     return one._replace(
         peer=Peer(*one.peer),
         heard=tuple(one.heard),
@@ -275,8 +284,8 @@ def _path(raw: list[Any]) -> PathState:
     return one._replace(history=tuple((int(serial), int(ago)) for serial, ago in one.history))
 
 
-def _report(raw: dict[str, Any]) -> Report:
-    return Report(
+def _report(raw: dict[str, Any]) -> SentinelReport:
+    return SentinelReport(
         **{
             **raw,
             "heard": tuple(map(_heard, raw["heard"])),
@@ -289,12 +298,12 @@ def _report(raw: dict[str, Any]) -> Report:
 
 
 def _suspend_limits(raw: dict[str, Any]) -> SuspendLimits:
-    groups = (GroupLimit(str(one), float(max_s), tuple(map(str, own))) for one, max_s, own in raw["groups"])
+    groups = (GroupSuspendLimit(str(one), float(max_s), tuple(map(str, own))) for one, max_s, own in raw["groups"])
     return SuspendLimits(tuple(groups))
 
 
-def _peer_addresses(raw: dict[str, Any]) -> Peers:
-    return Peers(
+def _peer_addresses(raw: dict[str, Any]) -> SetPeerAddresses:
+    return SetPeerAddresses(
         {int(node): dict(where) for node, where in raw["addresses"].items()},
         {int(node): str(where) for node, where in raw["fabric"].items()},
         {str(network): int(metric) for network, metric in raw["metrics"].items()},
@@ -302,58 +311,58 @@ def _peer_addresses(raw: dict[str, Any]) -> Peers:
     )
 
 
-def _pace(raw: dict[str, Any]) -> Pace:
-    return Pace(
+def _pace(raw: dict[str, Any]) -> SetHeartbeatTimings:
+    return SetHeartbeatTimings(
         Timings(**{name: float(seconds) for name, seconds in raw["timings"].items()}),
         {int(node): (float(beat), float(silence)) for node, (beat, silence) in raw.get("peers", {}).items()},
     )
 
 
-def _paths(raw: dict[str, Any]) -> Paths:
+def _paths(raw: dict[str, Any]) -> NetworkPathsReport:
     stalled = tuple(raw.get("stalled_services", ()))
-    return Paths(tuple(_path(path) for path in raw["paths"]), tuple(raw["duplicate_nodes"]), stalled)
+    return NetworkPathsReport(tuple(_path(path) for path in raw["paths"]), tuple(raw["duplicate_nodes"]), stalled)
 
 
-def _processes(raw: dict[str, Any]) -> Processes:
+def _processes(raw: dict[str, Any]) -> ProcessListReport:
     running = {str(name): int(pid) for name, pid in raw["running"].items()}
-    return Processes(running, str(raw["request"]), str(raw["cannot_suspend"]))
+    return ProcessListReport(running, str(raw["request"]), str(raw["cannot_suspend"]))
 
 
 _DECODERS: Final[dict[str, Callable[[dict[str, Any]], ToSentinel | ToDaemon]]] = {
     "Order": _order,
     "Report": _report,
-    "Renewal": lambda raw: Renewal(**raw),
+    "Renewal": lambda raw: RenewLease(**raw),
     "SuspendLimits": _suspend_limits,
-    "Progress": lambda _: Progress(),
+    "Progress": lambda _: DaemonKeepalive(),
     "Peers": _peer_addresses,
     "Pace": _pace,
     "Paths": _paths,
     "MemberProgress": lambda raw: MemberProgress(_log(raw["log"]), bool(raw["in_use"]), bool(raw["led"])),
-    "HeartbeatKeys": lambda _: HeartbeatKeys(),
+    "HeartbeatKeys": lambda _: ReloadHeartbeatKeys(),
     "RunProcess": lambda raw: RunProcess(raw["name"], tuple(raw["argv"])),
     "RunHost": lambda raw: RunHost(**raw),
     "RunConsole": lambda _: RunConsole(),
     "RestartProcess": lambda raw: RestartProcess(raw["name"]),
-    "CarryOutDrill": lambda raw: CarryOutDrill(str(raw["kind"]), str(raw["resource"]), int(raw["duration_ms"])),
-    "CopyState": lambda _: CopyState(),
-    "ReplaceProgram": lambda raw: ReplaceProgram(str(raw["python"]), str(raw["request"])),
-    "StateCopied": lambda raw: StateCopied(str(raw["problem"])),
-    "EndProcess": lambda raw: EndProcess(raw["name"]),
-    "ServiceEnds": lambda raw: ServiceEnds(bool(raw["stop_node"]), str(raw["archive_state"]), bool(raw["restart"])),
+    "CarryOutDrill": lambda raw: InjectFailure(str(raw["kind"]), str(raw["resource"]), int(raw["duration_ms"])),
+    "CopyState": lambda _: DumpState(),
+    "ReplaceProgram": lambda raw: ReexecSentinel(str(raw["python"]), str(raw["request"])),
+    "StateCopied": lambda raw: UpgradeStepResult(str(raw["problem"])),
+    "EndProcess": lambda raw: StopProcess(raw["name"]),
+    "ServiceEnds": lambda raw: DaemonExiting(bool(raw["stop_node"]), str(raw["archive_state"]), bool(raw["restart"])),
     "StopNode": lambda _: StopNode(),
     "Processes": _processes,
 }
 
 
 def decode(line: bytes) -> ToSentinel | ToDaemon:
-    """Return the message in a line of JSON. May raise BadLine."""
+    """Return the message in a line of JSON. May raise ChannelProtocolError."""
     try:
         kind, raw = json.loads(line)
         if kind not in _DECODERS:
-            raise BadLine(f"unknown message {kind!r}")
+            raise ChannelProtocolError(f"unknown message {kind!r}")
         return _DECODERS[kind](raw)
     except (ValueError, TypeError, KeyError, AttributeError, ArithmeticError, RecursionError) as problem:
-        raise BadLine(str(problem)) from problem
+        raise ChannelProtocolError(str(problem)) from problem
 
 
 class LineDecoder:
@@ -368,9 +377,9 @@ class LineDecoder:
         return bool(self._rest)
 
     def feed(self, data: bytes) -> list[ToSentinel | ToDaemon]:
-        """Add received bytes and return the messages that are now complete. May raise BadLine."""
+        """Add received bytes and return the messages that are now complete. May raise ChannelProtocolError."""
         self._rest += data
         if len(self._rest) > MAX_LINE_BYTES:
-            raise BadLine("a line is too long")
+            raise ChannelProtocolError("a line is too long")
         *lines, self._rest = self._rest.split(b"\n")
         return [decode(line) for line in lines]

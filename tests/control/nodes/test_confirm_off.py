@@ -12,7 +12,7 @@ from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.control.queries.objects import show_node
 from quorate.core.authority.failure_detection import FailureDetector
-from quorate.core.authority.messages import Peer, Report
+from quorate.core.authority.messages import Peer, SentinelReport
 from quorate.core.authority.renewal import renew_lease_via_store
 from quorate.core.authority.step_context import CommitRequest, StepContext, power_off_attestation_of
 from quorate.core.authority.timings import FAST_TIMINGS
@@ -90,7 +90,9 @@ async def test_confirm_off_is_recorded_with_author_time_and_reason(world: NodeIn
 
 async def step(world: NodeInMemory, node: int, act: Callable[[StepContext], None]) -> MemberRecord:
     """Let a node act on its present view. Write what it asks for, and return the record of node 3."""
-    report = Report(serial=1, now=0.0, incarnation="", lease_until=9.0, ended="", released_epoch=0, acting=node == 1)
+    report = SentinelReport(
+        serial=1, now=0.0, incarnation="", lease_until=9.0, ended="", released_epoch=0, acting=node == 1
+    )
     context = StepContext(node, FAST_TIMINGS, 0.0, world.view.authority, report, f"{node}.a")
     act(context)
     (request,) = context.requests

@@ -17,7 +17,7 @@ from quorate.control.nodes.pause_drain_stop import stop_node
 from quorate.control.queries.quorum import check_voter_loss, show_quorum
 from quorate.control.queries.stale_data import store_outage_problem, store_outage_remedy
 from quorate.control.queries.status import cluster_status
-from quorate.core.authority.messages import Heard, Peer, Report
+from quorate.core.authority.messages import Peer, PeerObservation, SentinelReport
 from quorate.core.quorum.quorum_health import forced_out_voters
 from quorate.core.quorum.votes import ClearForcedQuorum, NodeVote, StoreMember, VoteState, next_vote_step
 from quorate.model import keys
@@ -249,12 +249,12 @@ def test_node_without_store_reports_for_how_long_and_if_its_groups_were_stopped(
 def test_node_without_store_names_the_voters_that_it_does_not_hear() -> None:
     nodes = [NodeSpec(node=node, name=f"n{node}", addresses={"a": f"10.0.0.{node}"}) for node in (1, 2, 3)]
 
-    def report(*heard: int, idle: int = 0) -> Report:
+    def report(*heard: int, idle: int = 0) -> SentinelReport:
         peers = tuple(
-            Heard(Peer(n, f"{n}.a"), 1, up=True, acting=False, silent=n not in heard, log_in_use=n != idle)
+            PeerObservation(Peer(n, f"{n}.a"), 1, up=True, acting=False, silent=n not in heard, log_in_use=n != idle)
             for n in (2, 3)
         )
-        return Report(1, 9.0, "1.a", 9.0, "", 0, acting=False, heard=peers)
+        return SentinelReport(1, 9.0, "1.a", 9.0, "", 0, acting=False, heard=peers)
 
     def remedy(*heard: int) -> str:
         return store_outage_remedy(report(*heard), nodes, nodes[0])

@@ -8,7 +8,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.cluster_formation import ClusterFormation
 from quorate.core.authority.forced_epoch import forced_epoch
-from quorate.core.authority.messages import Heard, Peer, Report
+from quorate.core.authority.messages import Peer, PeerObservation, SentinelReport
 from quorate.core.authority.step_context import CommitRequest, ResponseOutcome, StepContext, UnknownOutcome
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
@@ -33,7 +33,7 @@ class World:
         self.now = 100.0
         self.revision = 1
         self.formation = ClusterFormation(self.now)
-        self.heard: tuple[Heard, ...] = ()
+        self.heard: tuple[PeerObservation, ...] = ()
         self.busy: frozenset[purposes.Purpose] = frozenset()
         self.confirms = True
         """True if the sentinel confirms immediately that it acknowledges nobody."""
@@ -53,7 +53,7 @@ class World:
 
     def step(self, seconds: float = 0.0) -> list[CommitRequest]:
         self.now += seconds
-        report = Report(
+        report = SentinelReport(
             serial=1,
             now=self.now,
             incarnation="1.b",
@@ -96,7 +96,7 @@ def test_starting_node_suspects_nobody_until_its_sentinel_stops_acknowledging() 
 @pytest.mark.conformance("CF-01")
 def test_node_does_not_form_a_cluster_while_it_hears_an_acting_coordinator() -> None:
     world = World()
-    world.heard = (Heard(Peer(2, "2.a"), epoch=3, up=True, acting=True, silent=False),)
+    world.heard = (PeerObservation(Peer(2, "2.a"), epoch=3, up=True, acting=True, silent=False),)
     assert world.step(10.0) == []
 
 
@@ -209,7 +209,7 @@ def test_node_forms_the_cluster_only_if_an_unseen_coordinator_record_is_absent()
 def test_forced_node_forms_only_after_a_returned_coordinator_has_given_up() -> None:
     world = World(up=())
     world.write(keys.COORDINATOR, CoordinatorRecord(node=2, epoch=forced_epoch(3, 5000.0)))
-    world.heard = (Heard(Peer(2, "2.a"), 4, up=True, acting=True, silent=False),)
+    world.heard = (PeerObservation(Peer(2, "2.a"), 4, up=True, acting=True, silent=False),)
     assert not world.step(1.0) + world.step(1.0)
     world.heard = (world.heard[0]._replace(up=False, acting=False),)
     assert not world.step(1.0) + world.step(1.0), "its resources are still ending"

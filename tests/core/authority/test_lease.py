@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.authority.lease import Lease, PublishLeaseExpiry, StopAllResources
-from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal
+from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer, RenewLease, SentinelDesiredState
 from quorate.core.authority.timings import DEFAULT_TIMINGS
 
 ME, LEADER, OTHER = Peer(1, "1.a"), Peer(2, "2.a"), Peer(3, "3.a")
@@ -13,7 +13,7 @@ L = DEFAULT_TIMINGS.lease_s
 def member(**more: object) -> Lease:
     lease = Lease(1, DEFAULT_TIMINGS, 0.0)
     fields: dict[str, object] = {"serial": 1, "incarnation": "1.a", "up": True, "epoch": 4, "coordinator": 2}
-    lease.apply_order(Order(**{**fields, "acknowledge": (LEADER,), **more}), 0.0)  # type: ignore[arg-type]
+    lease.apply_order(SentinelDesiredState(**{**fields, "acknowledge": (LEADER,), **more}), 0.0)  # type: ignore[arg-type]
     return lease
 
 
@@ -59,7 +59,7 @@ def test_resources_end_with_the_lease_and_their_end_is_confirmed_only_when_done(
     lease.record_progress(1.0 + L)
     assert lease.tick(1.0 + L) == (StopAllResources("1.a", "the lease expired"),)
     assert lease.ended == ""
-    assert lease.renew(Renewal("1.a", 0, 2.3), 2.4) == ()
+    assert lease.renew(RenewLease("1.a", 0, 2.3), 2.4) == ()
     lease.confirm_stopped("1.a", 2.5)
     assert lease.ended == "1.a"
     assert lease.handle_acknowledgement(ack(LEADER, 2.4), 2.5) == ()
@@ -68,7 +68,7 @@ def test_resources_end_with_the_lease_and_their_end_is_confirmed_only_when_done(
 def test_new_incarnation_starts_only_when_the_previous_one_has_ended() -> None:
     lease = member()
     lease.handle_acknowledgement(ack(LEADER, 1.0), 1.0)
-    effects = lease.apply_order(Order(serial=2, incarnation="1.b", up=True, epoch=4, coordinator=2), 1.1)
+    effects = lease.apply_order(SentinelDesiredState(serial=2, incarnation="1.b", up=True, epoch=4, coordinator=2), 1.1)
     assert effects == (StopAllResources("1.a", "the daemon asks for a new incarnation"),)
     assert lease.order.incarnation == "1.a"
     lease.confirm_stopped("1.a", 1.2)
@@ -84,7 +84,7 @@ def test_coordinator_acts_if_all_nodes_acknowledge_it_or_the_store_renews_it() -
     lease.handle_acknowledgement(ack(OTHER, 1.1), 1.1)
     assert lease.acting(1.0 + L - 0.001)
     assert not lease.acting(1.0 + L)
-    lease.renew(Renewal("1.a", 4, 2.0), 2.1)
+    lease.renew(RenewLease("1.a", 4, 2.0), 2.1)
     assert lease.acting(2.2)
 
 
@@ -100,7 +100,7 @@ def test_acknowledgements_of_all_nodes_count_only_if_their_votes_block_a_majorit
 def test_coordinator_without_authority_acknowledges_nobody() -> None:
     lease = leader()
     assert lease.acknowledge(beat(OTHER), 1.0) is None
-    lease.renew(Renewal("1.a", 4, 0.9), 1.0)
+    lease.renew(RenewLease("1.a", 4, 0.9), 1.0)
     assert lease.acknowledge(beat(OTHER), 1.0) == Acknowledgement(ME, OTHER, 4, 0.9)
     assert lease.acknowledge(beat(Peer(3, "3.z")), 1.0) is None
     assert lease.acknowledge(beat(OTHER, epoch=3), 1.0) is None
@@ -108,17 +108,17 @@ def test_coordinator_without_authority_acknowledges_nobody() -> None:
 
 def test_coordinator_that_released_its_role_does_not_act_again_in_that_epoch() -> None:
     lease = leader()
-    lease.renew(Renewal("1.a", 4, 0.9), 1.0)
+    lease.renew(RenewLease("1.a", 4, 0.9), 1.0)
     lease.tick(1.0 + DEFAULT_TIMINGS.hang_limit_s)
     assert lease.released_epoch == 4
-    lease.renew(Renewal("1.a", 4, 2.0), 2.1)
+    lease.renew(RenewLease("1.a", 4, 2.0), 2.1)
     assert not lease.acting(2.1)
     assert lease.is_valid(2.1)
 
 
 def test_only_the_coordinator_releases_its_role_and_it_keeps_its_lease() -> None:
     lease, other = leader(), member()
-    lease.renew(Renewal("1.a", 4, 0.9), 1.0)
+    lease.renew(RenewLease("1.a", 4, 0.9), 1.0)
     assert lease.acting(1.0)
     lease.release_role()
     other.release_role()
@@ -129,7 +129,7 @@ def test_only_the_coordinator_releases_its_role_and_it_keeps_its_lease() -> None
 
 def test_node_with_a_hung_daemon_gets_its_lease_from_the_next_coordinator() -> None:
     lease = leader()
-    lease.renew(Renewal("1.a", 4, 0.9), 1.0)
+    lease.renew(RenewLease("1.a", 4, 0.9), 1.0)
     lease.tick(2.0)
     lease.adopt_epoch(beat(OTHER, epoch=5, acting=True))
     assert (lease.order.epoch, lease.order.coordinator) == (5, 3)
@@ -140,7 +140,9 @@ def test_node_with_a_hung_daemon_gets_its_lease_from_the_next_coordinator() -> N
 def test_outdated_order_does_not_undo_an_epoch_that_was_learned_from_heartbeats() -> None:
     lease = member()
     lease.adopt_epoch(beat(OTHER, epoch=6, acting=True))
-    lease.apply_order(Order(serial=9, incarnation="1.a", up=True, epoch=4, coordinator=2, acknowledge=(LEADER,)), 1.0)
+    lease.apply_order(
+        SentinelDesiredState(serial=9, incarnation="1.a", up=True, epoch=4, coordinator=2, acknowledge=(LEADER,)), 1.0
+    )
     assert (lease.order.epoch, lease.order.coordinator, lease.order.serial) == (6, 3, 9)
     assert lease.order.acknowledge == (OTHER,)
 

@@ -16,7 +16,7 @@ from quorate.core.authority.cluster_formation import ClusterFormation
 from quorate.core.authority.compose_order import MembershipOperations, build_sentinel_order
 from quorate.core.authority.coordinator_handover import CoordinatorHandover
 from quorate.core.authority.failure_detection import FailureDetector
-from quorate.core.authority.messages import Report
+from quorate.core.authority.messages import SentinelReport
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
@@ -38,7 +38,7 @@ def three(quorum: QuorumSpec, *, pending: int = 0) -> Cluster:
 
 def holds_without_store(cluster: Cluster) -> bool:
     """Return True if the sentinel's order lets node 1 act as coordinator by the acknowledgements of all nodes."""
-    report = Report(
+    report = SentinelReport(
         serial=1, now=9.0, incarnation="1.a", lease_until=99.0, ended="", released_epoch=0, acting=True, heard=()
     )
     context = StepContext(1, FAST_TIMINGS, 9.0, cluster.view.authority, report, "1.a", frozenset())

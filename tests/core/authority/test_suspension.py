@@ -17,7 +17,7 @@ from quorate.core.authority.lease import (
     StopAllResources,
     ThawGroups,
 )
-from quorate.core.authority.messages import Heard, Order, Peer, Renewal
+from quorate.core.authority.messages import Peer, PeerObservation, RenewLease, SentinelDesiredState
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.suspension import FREEZE_TIMEOUT_S, IDLE_NODE_LEASE_GRACE_S, SuspendLimitsByGroup
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S, SuspicionDelay
@@ -31,14 +31,14 @@ FROZEN = frozenset({"long", "short"})
 
 def granted(limits: SuspendLimitsByGroup | None = LIMITS) -> Lease:
     lease = Lease(1, replace(DEFAULT_TIMINGS, hang_limit_s=1000.0), 0.0)
-    lease.apply_order(Order(serial=1, incarnation="1.a", up=True, epoch=4, coordinator=2), 0.0)
+    lease.apply_order(SentinelDesiredState(serial=1, incarnation="1.a", up=True, epoch=4, coordinator=2), 0.0)
     lease.limits = limits
     renew(lease, 1.0)
     return lease
 
 
 def renew(lease: Lease, since: float, later_s: float = 0.0) -> tuple[object, ...]:
-    return lease.renew(Renewal("1.a", 0, since), since + later_s)
+    return lease.renew(RenewLease("1.a", 0, since), since + later_s)
 
 
 def suspended() -> Lease:
@@ -118,7 +118,9 @@ class Observer:
 
     def silent(self, now: float, *, lapsed_at: float = 0.0, has_lease: bool = True, **states: str) -> set[int]:
         heard = tuple(
-            Heard(Peer(int(name[1]), f"{name[1]}.a"), 1, True, False, state == "silent", suspended=state == "suspended")
+            PeerObservation(
+                Peer(int(name[1]), f"{name[1]}.a"), 1, True, False, state == "silent", suspended=state == "suspended"
+            )
             for name, state in states.items()
         )
         silent, until = tuple(one.peer for one in heard if one.silent), now + L if has_lease else lapsed_at

@@ -9,7 +9,7 @@ from in_memory.small_views import Cluster
 from quorate.control.nodes.properties import vote_removal_problems
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
-from quorate.core.authority.messages import Heard, Order, Peer, Report
+from quorate.core.authority.messages import Peer, PeerObservation, SentinelDesiredState, SentinelReport
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.membership.admission_rules import admission_obstacle, nodes_barred_from_joining
 from quorate.core.membership.eviction_steps import (
@@ -268,12 +268,12 @@ def test_node_that_is_being_evicted_is_not_admitted() -> None:
     assert admission_obstacle(cluster.view, 4, 0.0) is not None, "a stranger"
 
 
-def started(cluster: Cluster, node: int, heard: tuple[Heard, ...] = ()) -> tuple[Membership, Report]:
+def started(cluster: Cluster, node: int, heard: tuple[PeerObservation, ...] = ()) -> tuple[Membership, SentinelReport]:
     membership = Membership(node, FAST_TIMINGS, boot_id="boot", new_incarnation=lambda: f"{node}.z", now=0.0)
     membership.can_host = True
-    report = Report(
+    report = SentinelReport(
         serial=0, now=0.0, incarnation="", lease_until=0.0, ended="", released_epoch=0, acting=False, heard=heard,
-        order=Order(serial=0),
+        order=SentinelDesiredState(serial=0),
     )  # fmt: skip
     membership.adopt(report)
     return membership, report
@@ -300,13 +300,13 @@ def test_late_admission_of_a_node_is_void_once_the_node_is_evicted() -> None:
     cluster = Cluster()
     cluster.member(3, up=False)
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
-    peer = Heard(Peer(3, "3.b"), 1, up=False, acting=False, silent=False, acknowledged=True)
-    other = Heard(Peer(2, "2.a"), 1, up=True, acting=False, silent=False, heard=(1,), mutual=(1, 3))
+    peer = PeerObservation(Peer(3, "3.b"), 1, up=False, acting=False, silent=False, acknowledged=True)
+    other = PeerObservation(Peer(2, "2.a"), 1, up=True, acting=False, silent=False, heard=(1,), mutual=(1, 3))
     membership = Membership(1, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "1.a", now=0.0)
-    order = Order(serial=1, incarnation="1.a", up=True, epoch=1, coordinator=1)
+    order = SentinelDesiredState(serial=1, incarnation="1.a", up=True, epoch=1, coordinator=1)
     asked_for = []
     for now in (0.0, 0.01, 0.02, 0.03):
-        report = Report(
+        report = SentinelReport(
             serial=order.serial, now=now, incarnation="1.a", lease_until=now + 1, ended="", released_epoch=0,
             acting=True, heard=(other, peer), order=order,
         )  # fmt: skip

@@ -10,7 +10,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
-from quorate.core.authority.messages import Heard, Order, Peer, Report
+from quorate.core.authority.messages import Peer, PeerObservation, SentinelDesiredState, SentinelReport
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.membership.admission_rules import admission_obstacle, nodes_barred_from_joining
 from quorate.core.membership.versions import ReleaseRange, compatible_release_range, incompatibility_reason
@@ -103,12 +103,12 @@ def test_node_that_never_reported_its_software_counts_as_the_first_release() -> 
 
 def admissions(cluster: Cluster, node: int) -> list[purposes.AdmitNode]:
     """Return the coordinator's admission requests for a node that is heard, acknowledges it and asks to be admitted."""
-    peer = Heard(Peer(node, f"{node}.b"), 1, up=False, acting=False, silent=False, acknowledged=True)
+    peer = PeerObservation(Peer(node, f"{node}.b"), 1, up=False, acting=False, silent=False, acknowledged=True)
     membership = Membership(1, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "1.a", now=0.0)
-    order = Order(serial=1, incarnation="1.a", up=True, epoch=1, coordinator=1)
+    order = SentinelDesiredState(serial=1, incarnation="1.a", up=True, epoch=1, coordinator=1)
     asked: list[purposes.AdmitNode] = []
     for now in (0.0, 0.01, 0.02, 0.03):
-        report = Report(
+        report = SentinelReport(
             serial=order.serial, now=now, incarnation="1.a", lease_until=now + 1, ended="", released_epoch=0,
             acting=True, heard=(peer,), order=order,
         )  # fmt: skip
@@ -141,9 +141,9 @@ def test_node_with_unfit_software_neither_asks_for_admission_nor_forms_a_cluster
     for fit in (False, True):
         membership = Membership(2, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "2.z", now=0.0)
         membership.compatible = fit
-        report = Report(
+        report = SentinelReport(
             serial=0, now=0.0, incarnation="", lease_until=0.0, ended="", released_epoch=0, acting=False,
-            order=Order(serial=0),
+            order=SentinelDesiredState(serial=0),
         )  # fmt: skip
         membership.adopt(report)
         step = membership.step(0.0, cluster.view.authority, report, frozenset())

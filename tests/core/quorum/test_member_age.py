@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.quorum.member_rollback import (
     ROLLBACK_QUERY_TIMEOUT_S,
     DelayMemberStart,
@@ -26,9 +26,9 @@ def answer(
     log: int = 0,
     silent: bool = False,
     refuses: bool = False,
-) -> Heard:
+) -> PeerObservation:
     """Return the report of a node: how much it saw of this node's member, and where its own log ends."""
-    return Heard(
+    return PeerObservation(
         peer=Peer(node, f"{node}.x"),
         epoch=1,
         up=up,
@@ -85,7 +85,7 @@ def test_a_copy_of_a_machine_does_not_start_its_member() -> None:
     assert decide_member_start(OWN, answers, {}, OTHERS, 60.0) == DelayMemberStart(refused_by=(2,))
 
 
-def running(node: int, *, saw: int = 0, log: int = 100, led: bool = True) -> Heard:
+def running(node: int, *, saw: int = 0, log: int = 100, led: bool = True) -> PeerObservation:
     """Return the report of a node whose member runs."""
     return answer(node, saw=saw, log=log, up=True)._replace(log_led=led)
 

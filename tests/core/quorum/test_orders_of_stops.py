@@ -15,7 +15,7 @@ from in_memory.task_context import GivenContext
 
 from quorate.adapters.etcd.data_file import data_file_path
 from quorate.control.queries.stale_data import force_quorum_remedy, store_outage_remedy
-from quorate.core.authority.messages import Heard, Peer, Report
+from quorate.core.authority.messages import Peer, PeerObservation, SentinelReport
 from quorate.core.quorum import votes
 from quorate.core.quorum.light_witness import (
     ArbitrationDelays,
@@ -77,10 +77,12 @@ class State(LocalValue):
     def log(self, node: int) -> RaftLogPosition:
         return RaftLogPosition(str(node), self.newness[node - 1])
 
-    def heard_by(self, node: int) -> tuple[Heard, ...]:
+    def heard_by(self, node: int) -> tuple[PeerObservation, ...]:
         led = {other: self.works and other in self.voters for other in self.current - {node}}
         return tuple(
-            Heard(Peer(n, ""), int(on), up=on, acting=False, silent=False, log=self.log(n), log_in_use=on, log_led=on)
+            PeerObservation(
+                Peer(n, ""), int(on), up=on, acting=False, silent=False, log=self.log(n), log_in_use=on, log_led=on
+            )
             for n, on in led.items()
         )
 
@@ -210,7 +212,7 @@ def test_each_order_of_stops_and_starts_has_a_way_to_a_working_store(cluster: st
         chosen = set()
         for node in state.current:
             known, heard = state.known[node - 1], state.heard_by(node)
-            specs, report = state.specs(known), Report(1, 0.0, "", 0.0, "", 0, acting=False, heard=heard)
+            specs, report = state.specs(known), SentinelReport(1, 0.0, "", 0.0, "", 0, acting=False, heard=heard)
             waits = store_outage_remedy(report, specs, specs[node - 1], known)
             assert set(re.findall(r"(?:waits for|arrive from) (?:the )?(?:quorum resource, )?(n\d)", waits)) & absent, (
                 waits

@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 import pytest
 from fakes.quorum_storage_memory import MemoryControl, MemoryStorage
 
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.timings import DEFAULT_TIMINGS, FAST_TIMINGS
 from quorate.core.quorum.storage_claims import (
     CLAIM_WITHOUT_LEASE_TIMEOUT_S,
@@ -282,7 +282,7 @@ def test_starting_node_claims_the_quorum_storage_only_if_it_hears_no_active_node
 
 def test_suspended_nodes_do_not_wait_for_each_other_to_claim_the_storage() -> None:
     """If only the storage votes, its loss suspends all nodes. Nobody claimed it again until their suspension ended."""
-    active = Heard(Peer(2, "2.a"), epoch=1, up=True, acting=False, silent=False)
+    active = PeerObservation(Peer(2, "2.a"), epoch=1, up=True, acting=False, silent=False)
     assert has_active_peer([active])
     assert not has_active_peer([active._replace(suspended=True)])
 

@@ -27,7 +27,7 @@ from quorate.control.events.stream import EventBus
 from quorate.control.execution.access import Caller, caller_for_public_key
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.core.authority.messages import Report
+from quorate.core.authority.messages import SentinelReport
 from quorate.core.authority.timings import FAST_TIMINGS, Timings
 from quorate.core.network.paths import PathState
 from quorate.core.view.cluster_view import ClusterView
@@ -82,7 +82,7 @@ class NodeInMemory:
     controlled: list[tuple[str, str, Json]] = field(default_factory=list)
     statuses: MachineInventory = field(default_factory=lambda: MachineInventory(host_name=""))
     path_states: tuple[PathState, ...] = ()
-    last_report: Report | None = None
+    last_report: SentinelReport | None = None
     noted: list[tuple[str, str, dict[str, object]]] = field(default_factory=list)
     """What the API has written into the log."""
     is_coordinator: bool = True
@@ -114,7 +114,7 @@ class NodeInMemory:
             key, [known.record for known in self.view.nodes.values()], users, self.wall_time_s()
         )
 
-    def report(self) -> Report | None:
+    def report(self) -> SentinelReport | None:
         return self.last_report
 
     def paths(self) -> tuple[PathState, ...]:

@@ -11,7 +11,7 @@ from fakes.store_memory import MemoryStore
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.core.authority.membership import Membership
-from quorate.core.authority.messages import Heard, Report
+from quorate.core.authority.messages import PeerObservation, SentinelReport
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
@@ -25,7 +25,7 @@ from quorate.telemetry import Measurements
 from quorate.wire import sentinel_channel as channel
 
 NOWHERE = Path("/nowhere")
-REPORT = Report(serial=1, now=1.0, incarnation="2.a", lease_until=9.0, ended="", released_epoch=0, acting=False)
+REPORT = SentinelReport(serial=1, now=1.0, incarnation="2.a", lease_until=9.0, ended="", released_epoch=0, acting=False)
 """A report of the sentinel of node 2, which is up with a valid lease and hears no other node."""
 
 
@@ -61,7 +61,7 @@ class GivenContext(NodeContext):
         self.is_listed_as_up = True
         self.urls: Mapping[int, str] | None = None
         """The addresses of all etcd members, by node. None: those of the nodes' specs."""
-        self.heard_nodes: Sequence[Heard] = ()
+        self.heard_nodes: Sequence[PeerObservation] = ()
         self.clock: Callable[[], float] | None = None
         """The time of day, in seconds since 1970. None: the real one."""
         self.wait_for_step: Callable[[], Awaitable[None]] | None = None
@@ -79,7 +79,7 @@ class GivenContext(NodeContext):
         return self.is_listed_as_up
 
     @override
-    def heard(self) -> tuple[Heard, ...]:
+    def heard(self) -> tuple[PeerObservation, ...]:
         return tuple(self.heard_nodes) or super().heard()
 
     @override

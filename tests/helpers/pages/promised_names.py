@@ -24,7 +24,7 @@ from quorate import client, model, node, resource_host, resources, wire
 from quorate.api.openapi.document import build_openapi_document
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.main import main, replace_deprecated_names
-from quorate.core.authority.messages import Unsettled
+from quorate.core.authority.messages import InDoubtTransaction
 from quorate.core.authority.timings import Timings
 from quorate.model.base import LocalValue, MutableState, Value
 from quorate.model.common_properties import PROPERTY_SCHEMAS
@@ -141,7 +141,7 @@ def _encodings() -> Places:
                     tag = kind.__struct_config__.tag
                     yield f"encoding {found.name}.{name}", (*kind.__struct_encode_fields__, *[f"tag={tag}"] * bool(tag))
     # The sentinel encodes dataclasses, its messages with their class names.
-    messages = (*get_args(ToSentinel | ToDaemon), Timings, Unsettled)
+    messages = (*get_args(ToSentinel | ToDaemon), Timings, InDoubtTransaction)
     for kind in (*messages, *get_args(Handle), SavedChildProcess, HeartbeatSocket, ShutdownState):
         yield f"encoding of the sentinel's {kind.__name__}", [one.name for one in dataclasses.fields(kind)]
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
+from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SentinelReport, SuspendLimits
 from simulator.fault_effects import Troubles
 from simulator.local_socket import Pipe
 from simulator.machine import Machine
 
-ToSentinel = Order | Renewal | SuspendLimits | None
+ToSentinel = SentinelDesiredState | RenewLease | SuspendLimits | None
 
 
 class Channel:
@@ -27,14 +27,14 @@ class Channel:
         *,
         troubles: Troubles,
         on_connect: Callable[[], None],
-        on_report: Callable[[Report], None],
+        on_report: Callable[[SentinelReport], None],
         on_message: Callable[[ToSentinel], None],
     ) -> None:
         self.connected = False
         self._machine = machine
         self._troubles = troubles
         self._on_connect = on_connect
-        self._up: Pipe[Report] = Pipe(machine, delay_s, "service", on_report)
+        self._up: Pipe[SentinelReport] = Pipe(machine, delay_s, "service", on_report)
         self._down: Pipe[ToSentinel] = Pipe(machine, delay_s, "sentinel", on_message)
 
     def connect(self) -> None:
@@ -66,7 +66,7 @@ class Channel:
 
     # ---------------------------------------------------------------- messages
 
-    def report(self, report: Report) -> None:
+    def report(self, report: SentinelReport) -> None:
         """Send a report to the daemon.
 
         If the daemon is reading, a newer report replaces a report that is still on its way.

@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from fakes.store_engine import MemoryEngine
 
-from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
+from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SentinelReport, SuspendLimits
 from quorate.core.authority.step_context import (
     CommitRequest,
     NotExecutedOutcome,
@@ -154,7 +154,7 @@ class SimService:
 
     # ---------------------------------------------------------------- inputs
 
-    def take_report(self, report: Report) -> None:
+    def take_report(self, report: SentinelReport) -> None:
         """Let the daemon process a report of its sentinel."""
         if self.loop is not None:
             self.loop.on_report(report)
@@ -222,7 +222,7 @@ class SimService:
         loop.step(machine.clock())
         for output in loop.take_outputs():
             match output:
-                case Order() | Renewal() | SuspendLimits():
+                case SentinelDesiredState() | RenewLease() | SuspendLimits():
                     self._channel.send(output)
                 case StoreRequest(id=number, request=request, timeout_factor=patience):
                     self._store_request(number, request, patience)

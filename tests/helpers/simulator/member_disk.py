@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 
 from fakes.store_engine import MemoryEngine
 
-from quorate.core.authority.messages import Report
+from quorate.core.authority.messages import SentinelReport
 from quorate.core.quorum.member_rollback import (
     DelayMemberStart,
     LogAheadOfCluster,
@@ -68,7 +68,7 @@ class MemberDisk:
         """Replace the disk by an older copy, which has only the given part (0 to 1) of the log."""
         self.last_entry = int(self.last_entry * part)
 
-    def look(self, report: Report) -> None:
+    def look(self, report: SentinelReport) -> None:
         """Decide from the last report of the sentinel whether the member runs, as the daemon of a real node does."""
         machine, now = self._machine, self._machine.clock()
         own = RaftLogPosition(f"{machine.number}.{self._made}", self.last_entry)
@@ -82,7 +82,7 @@ class MemberDisk:
         self._decide(own, report, now - self._asked_at)
         self._on_log(own, self.runs, self.runs and bool(self._media.leader))
 
-    def _decide(self, own: RaftLogPosition, report: Report, waited_s: float) -> None:
+    def _decide(self, own: RaftLogPosition, report: SentinelReport, waited_s: float) -> None:
         """Start the member, or stop and rebuild it if its disk is older than what other nodes have seen of it."""
         led = self.runs and bool(self._media.leader)
         if rollback_requiring_stop(own, report.heard, len(self._disks), led=led) is not None:

@@ -18,7 +18,7 @@ from quorate.core.authority.lease import (
     StopAllResources,
     ThawGroups,
 )
-from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
+from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SentinelReport, SuspendLimits
 from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION
 from quorate.core.network.routes import RouteSelector
 from quorate.model.quorum.member_log import RaftLogPosition
@@ -202,9 +202,9 @@ class SimSentinel:
             return
         now = self._machine.clock()
         match message:
-            case Order():
+            case SentinelDesiredState():
                 self.loop.on_order(message, now)
-            case Renewal():
+            case RenewLease():
                 self.loop.on_renewal(message, now)
             case SuspendLimits(groups=groups):
                 if self._options.can_suspend:
@@ -242,7 +242,7 @@ class SimSentinel:
             match output:
                 case SendDatagram(node=to, network=network, frame=frame):
                     self._network.send(machine.number, to, network, frame)
-                case Report():
+                case SentinelReport():
                     self._channel.report(output)
                 case StopAllResources(incarnation=incarnation, reason=reason):
                     self._end_all(incarnation, reason)

@@ -15,12 +15,12 @@ from quorate.node.daemon.peers import PeerEndpoints
 from quorate.wire import sentinel_channel as channel
 
 
-def announced(node: SmallNode) -> channel.Peers:
+def announced(node: SmallNode) -> channel.SetPeerAddresses:
     sent: list[channel.ToSentinel] = []
     node.context.connect(sent.append)
     PeerEndpoints(node.context, lambda: True).publish()
     (peers,) = sent
-    assert isinstance(peers, channel.Peers)
+    assert isinstance(peers, channel.SetPeerAddresses)
     return peers
 
 

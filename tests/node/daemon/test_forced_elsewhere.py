@@ -9,7 +9,7 @@ from in_memory.node_context import SmallNode
 from in_memory.task_context import GivenContext
 
 from quorate.core.authority.forced_epoch import forced_epoch
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model import keys
 from quorate.model.base import encode, replace
@@ -20,7 +20,7 @@ from quorate.node.daemon.forced_quorum import split_brain_problems, stop_if_quor
 from quorate.node.daemon.peers import PeerEndpoints
 from quorate.node.daemon.watcher import SCHEMA_VERSION_RECORD, Watcher
 from quorate.ports.store import StoreUnavailable
-from quorate.wire.sentinel_channel import EndProcess
+from quorate.wire.sentinel_channel import StopProcess
 
 EARLIER, LATER = forced_epoch(900, 5000.0), forced_epoch(7, 6000.0)
 NODES = [NodeSpec(node=n, name=f"n{n}", fabric_address=f"10.0.0.{n}", votes=int(n == 1)) for n in (1, 2, 3)]
@@ -29,7 +29,9 @@ NODES = [NodeSpec(node=n, name=f"n{n}", fabric_address=f"10.0.0.{n}", votes=int(
 def last_voter(own_epoch: int, heard_epoch: int) -> GivenContext:
     context = GivenContext(nodes=NODES)
     context.saved_cluster = replace(context.saved_cluster, epoch=own_epoch)
-    context.heard_nodes = [Heard(Peer(2, "2.a"), heard_epoch, up=False, acting=False, silent=False, log_led=True)]
+    context.heard_nodes = [
+        PeerObservation(Peer(2, "2.a"), heard_epoch, up=False, acting=False, silent=False, log_led=True)
+    ]
     return context
 
 
@@ -43,7 +45,7 @@ def endpoints(context: GivenContext) -> list[str]:
 def test_last_voter_stops_its_member_and_asks_only_the_forced_node(own: int, heard: int) -> None:
     context = last_voter(own, heard)
     assert stop_if_quorum_was_forced(context)
-    assert EndProcess("etcd") in context.sent
+    assert StopProcess("etcd") in context.sent
     assert endpoints(context) == [NODES[1].client_url]
     assert not stop_if_quorum_was_forced(context), "the next service goes on"
 

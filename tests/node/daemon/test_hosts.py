@@ -15,7 +15,7 @@ from loop_clock import pass_time
 
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import RESOURCE_HOST_WAIT_S, Membership
-from quorate.core.authority.messages import Order
+from quorate.core.authority.messages import SentinelDesiredState
 from quorate.core.authority.step_context import CommitRequest
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline
@@ -47,7 +47,7 @@ from quorate.node.daemon.decisions.outputs import (
 from quorate.node.daemon.hosts import HostConnections
 from quorate.node.daemon.run_loop import RunLoop
 from quorate.wire import host_channel as channel
-from quorate.wire.sentinel_channel import EndProcess
+from quorate.wire.sentinel_channel import StopProcess
 
 RUNS = Assignment(group="g", owner=2, incarnation="2.a", number=4)
 STOPS = Assignment(group="g", owner=2, incarnation="2.a", number=5, phase="stop", to=1, cause="moved")
@@ -68,7 +68,9 @@ class Node:
             now=0.0,
         )
         self.loop.on_report(
-            dataclasses.replace(REPORT, order=Order(serial=1, incarnation="2.a", up=True, epoch=1, coordinator=1))
+            dataclasses.replace(
+                REPORT, order=SentinelDesiredState(serial=1, incarnation="2.a", up=True, epoch=1, coordinator=1)
+            )
         )
         self.now = 1.0
         self.down = False
@@ -95,7 +97,7 @@ class Node:
         )
 
     def _send_to_sentinel(self, message: object) -> None:
-        if isinstance(message, EndProcess):
+        if isinstance(message, StopProcess):
             self.told_to_end.append(message.name)
 
     def step(self) -> None:

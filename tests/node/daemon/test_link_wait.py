@@ -11,7 +11,7 @@ from in_memory.task_context import REPORT, GivenContext, logged
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.membership import Membership
-from quorate.core.authority.messages import Order
+from quorate.core.authority.messages import SentinelDesiredState
 from quorate.core.authority.step_context import CommitRequest
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
@@ -94,7 +94,7 @@ async def test_node_waits_for_links_no_longer_than_the_limit(capsys: pytest.Capt
 
 
 def asked(membership: Membership, view: AuthorityView, now: float) -> set[purposes.Purpose]:
-    report = replace(REPORT, serial=9, now=now, incarnation="", lease_until=0.0, order=Order(0))
+    report = replace(REPORT, serial=9, now=now, incarnation="", lease_until=0.0, order=SentinelDesiredState(0))
     membership.adopt(report)
     step = membership.step(now, view, report, frozenset())
     return {request.purpose for request in step.requests if isinstance(request, CommitRequest)}

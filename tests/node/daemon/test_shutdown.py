@@ -12,7 +12,7 @@ from fakes.store_memory import Fault
 from in_memory.node_context import SmallNode
 from in_memory.task_context import REPORT
 
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.nodes import NodeIntent
@@ -101,7 +101,7 @@ async def test_paused_node_stays_paused_when_it_is_stopped(node: Node) -> None:
 
 def hear(node: Node, other: int, *, silent: bool = False) -> None:
     """Let the sentinel report if heartbeats of another node arrive, and let the run loop of the daemon do one step."""
-    heard = Heard(Peer(other, f"{other}.a"), epoch=1, up=True, acting=False, silent=silent)
+    heard = PeerObservation(Peer(other, f"{other}.a"), epoch=1, up=True, acting=False, silent=silent)
     node.context.report = replace(REPORT, incarnation="1.a", heard=(heard,))
     node.context.wake_waiting_tasks()
 

@@ -9,7 +9,7 @@ from in_memory.node_in_memory import faces_world
 from in_memory.task_context import GivenContext
 
 from quorate.adapters.etcd.messages import Member
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.quorum.member_health import find_corruption
 from quorate.core.quorum.member_rebuild import can_resync_member, only_other_voter
 from quorate.core.quorum.member_rollback import LogAheadOfCluster, LogRollback
@@ -68,7 +68,7 @@ def test_member_may_forget_its_log_only_if_every_majority_has_the_other_voter() 
 
 
 def test_member_is_refilled_only_from_a_complete_log_and_never_on_a_cloned_machine() -> None:
-    other = Heard(Peer(2, "2.a"), 1, up=True, acting=False, silent=False, log=RaftLogPosition("b2", 9))
+    other = PeerObservation(Peer(2, "2.a"), 1, up=True, acting=False, silent=False, log=RaftLogPosition("b2", 9))
     assert can_resync_member(other, other.log)
     assert not can_resync_member(other, RaftLogPosition("b2", 10))
     for unfit in (other._replace(log=None), other._replace(refuses=True), other._replace(log_led=True)):

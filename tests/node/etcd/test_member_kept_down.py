@@ -8,7 +8,7 @@ import pytest
 from in_memory.data_files import write_data_file, write_log
 from in_memory.task_context import REPORT, GivenContext
 
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
@@ -16,14 +16,14 @@ from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.rollback_guard import RollbackGuard
 from quorate.ports.store import StoreUnavailable
-from quorate.wire.sentinel_channel import EndProcess
+from quorate.wire.sentinel_channel import StopProcess
 
 
-def working(node: int) -> Heard:
+def working(node: int) -> PeerObservation:
     """Return the heartbeat data of a node whose etcd member has a leader."""
     log = RaftLogPosition(f"b{node}", 100)
     peer = Peer(node, f"{node}.x")
-    return Heard(peer, epoch=1, up=True, acting=False, silent=False, log=log, log_in_use=True, log_led=True)
+    return PeerObservation(peer, epoch=1, up=True, acting=False, silent=False, log=log, log_in_use=True, log_led=True)
 
 
 def member_age(directory: Path, answers: list[bool | None], nodes: int = 3, third_vote: int = 0) -> RollbackGuard:
@@ -49,7 +49,7 @@ def member_age(directory: Path, answers: list[bool | None], nodes: int = 3, thir
 def is_stopped(age: RollbackGuard) -> bool:
     """Return True if the sentinel was told to end the member's process."""
     assert isinstance(age._context, GivenContext)
-    return EndProcess("etcd") in age._context.sent
+    return StopProcess("etcd") in age._context.sent
 
 
 @pytest.mark.parametrize("ahead", [True, False])

@@ -25,7 +25,7 @@ from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.voters import VoterTask
 from quorate.runtime.overriding import override
-from quorate.wire.sentinel_channel import EndProcess, RunProcess
+from quorate.wire.sentinel_channel import RunProcess, StopProcess
 
 pytestmark = pytest.mark.etcd
 
@@ -133,5 +133,5 @@ async def test_learner_that_has_taken_the_id_of_a_removed_member_starts_anew(
     member = LocalMember(cluster, lambda _: True, lambda: asyncio.sleep(0, True), lambda: None)
     write_log(member.data_dir, 0xA101, 0)
     await member._advance(cluster.view.nodes[2])
-    assert [type(order) for order in cluster.sent] == [EndProcess, RunProcess]
+    assert [type(order) for order in cluster.sent] == [StopProcess, RunProcess]
     assert not any(path.is_dir() for path in cluster.file_paths.store.iterdir()), "nobody may force quorum with it"

@@ -13,7 +13,7 @@ from quorate.adapters import pki
 from quorate.control.cluster.rotate_keys import start_key_rotation
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.queries.status import cluster_status
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import replace
@@ -187,7 +187,7 @@ async def test_only_the_coordinator_asks_a_minority_that_is_down(nodes: Nodes) -
 async def test_node_that_hears_most_others_seldom_requests_keys_while_store_is_unreachable(nodes: Nodes) -> None:
     for node, peers in ((1, (2, 3)), (2, (1,))):
         nodes.contexts[node].heard_nodes = [
-            Heard(Peer(peer, "a"), 1, up=True, acting=False, silent=False) for peer in peers
+            PeerObservation(Peer(peer, "a"), 1, up=True, acting=False, silent=False) for peer in peers
         ]
         await nodes.parts[node].check(store_unresponsive=True)
     assert nodes.askers == {2}

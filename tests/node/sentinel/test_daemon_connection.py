@@ -13,14 +13,14 @@ import pytest
 from in_memory.task_context import REPORT
 from real_nodes.real_processes import close_sockets, turn_until
 
-from quorate.core.authority.messages import Order
+from quorate.core.authority.messages import SentinelDesiredState
 from quorate.node.sentinel.daemon_connection import DaemonConnection
 from quorate.wire.sentinel_channel import (
+    DaemonExiting,
+    DaemonKeepalive,
     LineDecoder,
-    Processes,
-    Progress,
+    ProcessListReport,
     RunProcess,
-    ServiceEnds,
     StopNode,
     ToDaemon,
     ToSentinel,
@@ -91,9 +91,9 @@ def test_daemon_gets_a_report_when_it_connects_and_its_messages_arrive(connectio
     service = connection.call()
     assert connection.connection.connected
     assert service.heard == [REPORT]
-    service.socket.sendall(encode(Progress()) + encode(RunProcess("etcd", ("etcd", "--help"))))
+    service.socket.sendall(encode(DaemonKeepalive()) + encode(RunProcess("etcd", ("etcd", "--help"))))
     turn_until(connection.selector, lambda: len(connection.received) == 2)
-    assert connection.received == [Progress(), RunProcess("etcd", ("etcd", "--help"))]
+    assert connection.received == [DaemonKeepalive(), RunProcess("etcd", ("etcd", "--help"))]
 
 
 def test_second_daemon_replaces_the_connection_of_the_first(connection: ConnectionUnderTest) -> None:
@@ -106,23 +106,23 @@ def test_second_daemon_replaces_the_connection_of_the_first(connection: Connecti
 
 def test_incomplete_message_of_the_first_daemon_does_not_affect_the_second(connection: ConnectionUnderTest) -> None:
     first = connection.call()
-    first.socket.sendall(encode(Progress())[:-4])
+    first.socket.sendall(encode(DaemonKeepalive())[:-4])
     second = connection.call()
-    second.socket.sendall(encode(Progress()))
+    second.socket.sendall(encode(DaemonKeepalive()))
     turn_until(connection.selector, lambda: bool(connection.received))
-    assert connection.received == [Progress()]
+    assert connection.received == [DaemonKeepalive()]
     assert connection.connection.connected
 
 
 def test_invalid_line_ends_the_connection_and_the_next_connection_works(connection: ConnectionUnderTest) -> None:
     bad = connection.call()
-    bad.socket.sendall(b"nonsense\n" + encode(Progress()))
+    bad.socket.sendall(b"nonsense\n" + encode(DaemonKeepalive()))
     turn_until(connection.selector, bad.is_ended)
     assert connection.received == []
     assert not connection.connection.connected
     good = connection.call()
-    good.socket.sendall(encode(Progress()))
-    turn_until(connection.selector, lambda: connection.received == [Progress()])
+    good.socket.sendall(encode(DaemonKeepalive()))
+    turn_until(connection.selector, lambda: connection.received == [DaemonKeepalive()])
 
 
 def test_lost_daemon_is_noticed_and_sending_to_it_does_no_harm(connection: ConnectionUnderTest) -> None:
@@ -134,12 +134,12 @@ def test_lost_daemon_is_noticed_and_sending_to_it_does_no_harm(connection: Conne
 
 def test_slow_daemon_gets_complete_lines_without_outdated_messages(connection: ConnectionUnderTest) -> None:
     service = connection.call()
-    flood = Processes({f"process{number}": number for number in range(1, 2000)})
+    flood = ProcessListReport({f"process{number}": number for number in range(1, 2000)})
     for _ in range(400):
         connection.connection.send(flood)
     assert connection.connection.connected
     connection.connection.send(StopNode())  # the socket is full, so this message must wait
-    latest = Processes({"service": 7})
+    latest = ProcessListReport({"service": 7})
     connection.connection.send(latest)
     turn_until(
         connection.selector, lambda: service.listen() and latest in service.heard and StopNode() in service.heard
@@ -151,8 +151,8 @@ def test_slow_daemon_gets_complete_lines_without_outdated_messages(connection: C
 def test_order_in_a_report_is_still_sent_if_a_newer_report_replaces_that_one(connection: ConnectionUnderTest) -> None:
     service = connection.call()
     for _ in range(400):
-        connection.connection.send(Processes({f"process{number}": number for number in range(1, 2000)}))
-    order = Order(serial=4, incarnation="1.a", up=True)
+        connection.connection.send(ProcessListReport({f"process{number}": number for number in range(1, 2000)}))
+    order = SentinelDesiredState(serial=4, incarnation="1.a", up=True)
     connection.connection.send(replace(REPORT, order=order))
     connection.connection.send(replace(REPORT, now=3.0))
     turn_until(connection.selector, lambda: service.listen() and replace(REPORT, now=3.0, order=order) in service.heard)
@@ -164,7 +164,7 @@ def test_only_the_owner_of_the_socket_can_connect_to_the_sentinel(connection: Co
 
 def test_last_message_of_a_daemon_is_read_although_a_report_could_not_be_sent(connection: ConnectionUnderTest) -> None:
     """Otherwise the sentinel would restart the daemon of a node that has just left the cluster."""
-    caller, last = connection.call(), ServiceEnds(stop_node=True)
+    caller, last = connection.call(), DaemonExiting(stop_node=True)
     caller.socket.sendall(encode(last))
     caller.socket.close()
     connection.connection.send(REPORT)

@@ -21,7 +21,7 @@ from real_nodes.under_watch import until
 from quorate.adapters.kernel.static_routes import MAX_ROUTES
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.core.authority.lease import FreezeGroups
-from quorate.core.authority.messages import GroupLimit
+from quorate.core.authority.messages import GroupSuspendLimit
 from quorate.node.sentinel.freezer import FreezeFailed, Freezer
 from quorate.node.sentinel.handles import HandleRegistry
 from quorate.runtime.clock import boot_time_s
@@ -50,7 +50,7 @@ class Node:
         page = stack.enter_context(contextlib.closing(LeaseWriter(directory / "lease")))
         self.page = stack.enter_context(contextlib.closing(LeaseReader(directory / "lease")))
         self.freezer = Freezer(self.group, self.holdings, page, self.settled.append)
-        self.freezer.set_groups(GroupLimit(name, 60.0, (f"{name}-program",)) for name in BOTH)
+        self.freezer.set_groups(GroupSuspendLimit(name, 60.0, (f"{name}-program",)) for name in BOTH)
         stack.callback(self.freezer.kill_all)
         self._clock = itertools.count(0.0, 2.0)
 

@@ -8,7 +8,15 @@ from pathlib import Path
 import pytest
 
 from quorate.core.authority.lease import PublishLeaseExpiry
-from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Order, Peer, Renewal, SuspendLimits
+from quorate.core.authority.messages import (
+    Acknowledgement,
+    GroupSuspendLimit,
+    Heartbeat,
+    Peer,
+    RenewLease,
+    SentinelDesiredState,
+    SuspendLimits,
+)
 from quorate.core.authority.timings import DEFAULT_TIMINGS, FAST_TIMINGS
 from quorate.core.network.sessions import SessionHeader
 from quorate.node.sentinel.hand_over import (
@@ -23,7 +31,7 @@ from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
 from quorate.node.sentinel.loop import SendDatagram, SentinelLoop
 from quorate.node.sentinel.processes import SavedChildProcess
 from quorate.wire.heartbeat import Frame
-from quorate.wire.sentinel_channel import Pace, Peers
+from quorate.wire.sentinel_channel import SetHeartbeatTimings, SetPeerAddresses
 
 KEY = b"k" * 32
 ME, PEER = Peer(1, "1.a"), Peer(2, "2.a")
@@ -40,7 +48,7 @@ def new_loop(session: int) -> SentinelLoop:
 def loop() -> SentinelLoop:
     """The sentinel of a coordinator that hears its peer, and has a lease until 101.5."""
     made = new_loop(7)
-    order = Order(
+    order = SentinelDesiredState(
         1,
         "1.a",
         up=True,
@@ -52,7 +60,7 @@ def loop() -> SentinelLoop:
         required=(PEER,),
     )
     made.on_order(order, 100.0)
-    made.on_renewal(Renewal("1.a", 3, 100.1), 100.1)
+    made.on_renewal(RenewLease("1.a", 3, 100.1), 100.1)
     envelope = SessionHeader(session=9, to_session=7, counter=5, echo_sent_at=100.0, echo_held_us=0, echo_here=True)
     beat = Heartbeat(PEER, epoch=3, sent_at=50.0, serial=40, up=True, heard=(1,), boot_id="c")
     made.receive("a", Frame(beat, envelope), 100.2)
@@ -66,9 +74,9 @@ def state_of(loop: SentinelLoop) -> HandOverState:
     return HandOverState(
         loop=state,
         messages=(
-            Peers({1: {"a": "10.0.0.1"}, 2: {"a": "10.0.0.2"}}, {1: "", 2: ""}),
-            Pace(FAST_TIMINGS),
-            SuspendLimits((GroupLimit("g", 60.0, ("r",)),)),
+            SetPeerAddresses({1: {"a": "10.0.0.1"}, 2: {"a": "10.0.0.2"}}, {1: "", 2: ""}),
+            SetHeartbeatTimings(FAST_TIMINGS),
+            SuspendLimits((GroupSuspendLimit("g", 60.0, ("r",)),)),
         ),
         children=(SavedChildProcess("service", 12, 99.5, True, False, False, ("python", "-m", "service")),),
         heartbeat_sockets=(HeartbeatSocket("10.0.0.1", 8, "eth0", 1472, "10.0.0.1"),),

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
-from quorate.core.authority.messages import Acknowledgement, Order, Peer, Renewal, Report
+from quorate.core.authority.messages import Acknowledgement, Peer, RenewLease, SentinelDesiredState, SentinelReport
 from quorate.core.authority.timings import PROFILES, Timings
 from quorate.node.sentinel.loop import SendDatagram, SentinelLoop
 from quorate.wire.heartbeat import Frame, decode_frame, encode_frame
@@ -31,7 +31,7 @@ class Exchange:
     loops: dict[int, SentinelLoop] = field(default_factory=dict)
     sent: list[tuple[float, int, Frame]] = field(default_factory=list)
     """Every datagram, with its time and its sender."""
-    reports: list[tuple[int, Report]] = field(default_factory=list)
+    reports: list[tuple[int, SentinelReport]] = field(default_factory=list)
     min_left_s: float = 1e9
     """The shortest time that was left of any lease."""
 
@@ -41,7 +41,7 @@ class Exchange:
             loop = SentinelLoop(node, self.timings, session=node, boot_id=str(node), ended="", now=self.now)
             loop.set_peers({peer.node: NETWORKS for peer in others}, self.now)
             loop.on_order(
-                Order(
+                SentinelDesiredState(
                     1,
                     own.incarnation,
                     up=True,
@@ -56,7 +56,7 @@ class Exchange:
                 self.now,
             )
             self.loops[node] = loop
-        self.loops[1].on_renewal(Renewal(PEERS[1].incarnation, 1, self.now), self.now)
+        self.loops[1].on_renewal(RenewLease(PEERS[1].incarnation, 1, self.now), self.now)
         for at_s, node in enumerate(PEERS):  # the nodes begin at unrelated times
             self.loops[node].tick(self.now + at_s * 0.29 * self.timings.heartbeat_s)
 
@@ -70,7 +70,7 @@ class Exchange:
         while True:
             for node, loop in self.loops.items():
                 for output in loop.take_outputs():
-                    if isinstance(output, Report):
+                    if isinstance(output, SentinelReport):
                         self.reports.append((node, output))
                     if isinstance(output, SendDatagram):
                         self.sent.append((self.now, node, output.frame))

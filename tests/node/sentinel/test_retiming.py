@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings
-from quorate.core.authority.messages import Heartbeat, Order, Peer
+from quorate.core.authority.messages import Heartbeat, Peer, SentinelDesiredState
 from quorate.core.authority.timings import DEFAULT_TIMINGS, HeartbeatTiming, effective_timings
 from quorate.core.network.sessions import SessionHeader
 from quorate.node.sentinel.loop import TIMINGS_CHANGE_DELAY_S, SendDatagram, SentinelLoop
@@ -24,7 +24,9 @@ def listening(profile: str = "default") -> SentinelLoop:
     """Return the loop of a sentinel that watches one peer."""
     loop = SentinelLoop(1, effective_timings(profile), session=1, boot_id="b", ended="", now=0.0)
     loop.set_peers({2: ("a",)}, 0.0)
-    loop.on_order(Order(serial=1, incarnation="1.x", up=True, epoch=1, coordinator=1, watched=(OTHER,)), 0.0)
+    loop.on_order(
+        SentinelDesiredState(serial=1, incarnation="1.x", up=True, epoch=1, coordinator=1, watched=(OTHER,)), 0.0
+    )
     return loop
 
 
@@ -103,7 +105,7 @@ def test_each_pair_of_nodes_has_its_own_suspicion_time() -> None:
         paces=PeerTimings(DEFAULT_TIMINGS.pace, {3: HeartbeatTiming(0.2, 1.2)}),
         now=0.0,
     )
-    order = Order(serial=1, incarnation="1.x", up=True, epoch=1, coordinator=1, watched=(near, far))
+    order = SentinelDesiredState(serial=1, incarnation="1.x", up=True, epoch=1, coordinator=1, watched=(near, far))
     loop.on_order(order, 0.0)
     for peer in (near, far):
         loop.receive("a", alive(peer, 0.0, 1), 0.0)

@@ -9,34 +9,43 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorate.core.authority.messages import GroupLimit, Heard, Order, Peer, Renewal, Report, SuspendLimits, Unsettled
+from quorate.core.authority.messages import (
+    GroupSuspendLimit,
+    InDoubtTransaction,
+    Peer,
+    PeerObservation,
+    RenewLease,
+    SentinelDesiredState,
+    SentinelReport,
+    SuspendLimits,
+)
 from quorate.core.authority.timings import PROFILES, LeaseTimes
 from quorate.core.network.paths import PathState
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.wire.sentinel_channel import (
     MAX_LINE_BYTES,
-    BadLine,
-    CarryOutDrill,
-    CopyState,
-    EndProcess,
-    HeartbeatKeys,
+    ChannelProtocolError,
+    DaemonExiting,
+    DaemonKeepalive,
+    DumpState,
+    InjectFailure,
     LineDecoder,
     MemberProgress,
-    Pace,
-    Paths,
-    Peers,
-    Processes,
-    Progress,
-    ReplaceProgram,
+    NetworkPathsReport,
+    ProcessListReport,
+    ReexecSentinel,
+    ReloadHeartbeatKeys,
     RestartProcess,
     RunConsole,
     RunHost,
     RunProcess,
-    ServiceEnds,
-    StateCopied,
+    SetHeartbeatTimings,
+    SetPeerAddresses,
     StopNode,
+    StopProcess,
     ToDaemon,
     ToSentinel,
+    UpgradeStepResult,
     decode,
     encode,
 )
@@ -49,7 +58,7 @@ NODES = st.lists(NODE, max_size=4).map(tuple)
 TEXTS = st.lists(st.text(), max_size=3).map(tuple)
 UNSETTLED = st.lists(
     st.builds(
-        Unsettled,
+        InDoubtTransaction,
         st.sampled_from(["declaration", "admission", "takeover"]),
         PEER,
         st.integers(0),
@@ -59,7 +68,7 @@ UNSETTLED = st.lists(
     max_size=2,
 ).map(tuple)
 ORDER = st.builds(
-    Order,
+    SentinelDesiredState,
     serial=st.integers(0),
     incarnation=st.text(max_size=20),
     acknowledge=PEERS,
@@ -79,7 +88,7 @@ ORDER = st.builds(
 )
 LOG = st.none() | st.builds(RaftLogPosition, st.text(max_size=16), st.integers(0))
 HEARD = st.builds(
-    Heard,
+    PeerObservation,
     peer=PEER,
     epoch=st.integers(0),
     heard=NODES,
@@ -90,7 +99,7 @@ HEARD = st.builds(
     at=TIME,
 )
 REPORT = st.builds(
-    Report,
+    SentinelReport,
     serial=st.integers(0),
     now=TIME,
     lease_until=TIME,
@@ -112,34 +121,36 @@ PATH = st.builds(
     history=st.lists(st.tuples(st.integers(1), st.integers(0)), max_size=3).map(tuple),
 )
 MESSAGES = {
-    Order: ORDER,
-    Report: REPORT,
-    Renewal: st.builds(Renewal, st.text(), st.integers(0), TIME),
-    Progress: st.builds(Progress),
-    Peers: st.builds(
-        Peers,
+    SentinelDesiredState: ORDER,
+    SentinelReport: REPORT,
+    RenewLease: st.builds(RenewLease, st.text(), st.integers(0), TIME),
+    DaemonKeepalive: st.builds(DaemonKeepalive),
+    SetPeerAddresses: st.builds(
+        SetPeerAddresses,
         st.dictionaries(NODE, st.dictionaries(st.text(), st.text(), max_size=2), max_size=3),
         st.dictionaries(NODE, st.text(), max_size=3),
         st.dictionaries(st.text(), st.integers(1), max_size=3),
         st.integers(0, 40),
     ),
-    Pace: st.builds(Pace, st.sampled_from([*PROFILES.values()]), st.dictionaries(NODE, st.tuples(TIME, TIME))),
-    SuspendLimits: st.builds(SuspendLimits, st.lists(st.builds(GroupLimit, st.text(), TIME, TEXTS)).map(tuple)),
-    Paths: st.builds(Paths, st.lists(PATH, max_size=3).map(tuple), NODES),
+    SetHeartbeatTimings: st.builds(
+        SetHeartbeatTimings, st.sampled_from([*PROFILES.values()]), st.dictionaries(NODE, st.tuples(TIME, TIME))
+    ),
+    SuspendLimits: st.builds(SuspendLimits, st.lists(st.builds(GroupSuspendLimit, st.text(), TIME, TEXTS)).map(tuple)),
+    NetworkPathsReport: st.builds(NetworkPathsReport, st.lists(PATH, max_size=3).map(tuple), NODES),
     MemberProgress: st.builds(MemberProgress, LOG, st.booleans()),
-    HeartbeatKeys: st.builds(HeartbeatKeys),
+    ReloadHeartbeatKeys: st.builds(ReloadHeartbeatKeys),
     RunHost: st.builds(RunHost, st.text()),
     RunConsole: st.builds(RunConsole),
     RunProcess: st.builds(RunProcess, st.text(), st.lists(st.text()).map(tuple)),
-    CarryOutDrill: st.builds(CarryOutDrill, st.text(), st.text(), st.integers(0)),
-    EndProcess: st.builds(EndProcess, st.text()),
+    InjectFailure: st.builds(InjectFailure, st.text(), st.text(), st.integers(0)),
+    StopProcess: st.builds(StopProcess, st.text()),
     RestartProcess: st.builds(RestartProcess, st.text()),
-    ServiceEnds: st.builds(ServiceEnds, st.booleans()),
+    DaemonExiting: st.builds(DaemonExiting, st.booleans()),
     StopNode: st.builds(StopNode),
-    Processes: st.builds(Processes, st.dictionaries(st.text(), st.integers(1)), st.text(), st.text()),
-    CopyState: st.builds(CopyState),
-    ReplaceProgram: st.builds(ReplaceProgram, st.text(), st.text()),
-    StateCopied: st.builds(StateCopied, st.text()),
+    ProcessListReport: st.builds(ProcessListReport, st.dictionaries(st.text(), st.integers(1)), st.text(), st.text()),
+    DumpState: st.builds(DumpState),
+    ReexecSentinel: st.builds(ReexecSentinel, st.text(), st.text()),
+    UpgradeStepResult: st.builds(UpgradeStepResult, st.text()),
 }
 ANY = st.one_of(list(MESSAGES.values()))
 
@@ -188,18 +199,18 @@ def test_messages_arrive_whole_and_in_order_however_the_bytes_are_cut(
     ],
 )
 def test_line_that_is_not_a_valid_message_is_refused(line: bytes) -> None:
-    with pytest.raises(BadLine):
+    with pytest.raises(ChannelProtocolError):
         decode(line)
 
 
 @given(st.binary(max_size=100))
 def test_random_bytes_cause_no_other_error_than_an_invalid_line(data: bytes) -> None:
-    with contextlib.suppress(BadLine):
+    with contextlib.suppress(ChannelProtocolError):
         decode(data)
 
 
 def test_line_without_an_end_is_refused_when_it_is_longer_than_the_limit() -> None:
     lines = LineDecoder()
     lines.feed(b"x" * MAX_LINE_BYTES)
-    with pytest.raises(BadLine, match="too long"):
+    with pytest.raises(ChannelProtocolError, match="too long"):
         lines.feed(b"x")

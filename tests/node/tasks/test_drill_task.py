@@ -20,7 +20,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.node.tasks.drills import DrillTask
 from quorate.schema.changes import PropertyChange
 from quorate.schema.drills import NewDrill
-from quorate.wire.sentinel_channel import CarryOutDrill
+from quorate.wire.sentinel_channel import InjectFailure
 
 
 @pytest.fixture
@@ -78,7 +78,7 @@ async def test_node_causes_its_failure_only_once_and_a_stopped_drill_is_undone(w
     await run(world, lambda v, c: start_drill(v, NewDrill(kind="crash", target="site"), c))
     for _ in range(4):
         assert await step(world, task) == "running"
-    assert [type(message) for message in context.sent] == [CarryOutDrill]
+    assert [type(message) for message in context.sent] == [InjectFailure]
     own = list_drills(world).drills[0].id
     await run(world, lambda v, c: stop_drill(v, own, c))
     assert await step(world, task) == "interrupted"

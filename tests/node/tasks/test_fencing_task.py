@@ -14,7 +14,7 @@ from fakes.store_memory import Fault, MemoryClient, MemoryStore
 from in_memory.task_context import GivenContext, logged
 
 from quorate.adapters.encryption import Keyring, generate_key
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.authority.timings import DEFAULT_TIMINGS
 from quorate.core.fencing.targets import FenceTarget, fence_levels, fence_targets, fencing_delay_s
@@ -47,7 +47,7 @@ class World:
     store: MemoryStore = field(default_factory=MemoryStore)
     view: ClusterView = field(default_factory=ClusterView)
     agents: MemoryAgents = field(default_factory=lambda: MemoryAgents(plugs={"7": True, "8": True}))
-    heard: tuple[Heard, ...] = ()
+    heard: tuple[PeerObservation, ...] = ()
     secret_keys: Keyring = field(default_factory=lambda: Keyring(lambda: KEYS))
 
     async def begin(self) -> None:
@@ -236,7 +236,7 @@ async def test_a_machine_that_has_just_booted_is_not_switched_off(sign: str) -> 
     """After a power cut of all nodes, the store still shows their old incarnations as up, and they are suspected."""
     async with world(device("ipmi")) as made:
         if sign == "heartbeat":
-            made.heard = (Heard(peer=Peer(3, ""), epoch=0, up=False, acting=False, silent=False),)
+            made.heard = (PeerObservation(peer=Peer(3, ""), epoch=0, up=False, acting=False, silent=False),)
         else:
             await made.put((keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b")))
         await made.run(50)
@@ -245,7 +245,7 @@ async def test_a_machine_that_has_just_booted_is_not_switched_off(sign: str) -> 
 
 @pytest.mark.parametrize(("part_of_grace", "is_on"), [(0.9, True), (1.2, False)])
 async def test_node_that_is_stopping_its_agents_is_fenced_only_later(part_of_grace: float, *, is_on: bool) -> None:
-    world = World((device("pdu"),), heard=(Heard(Peer(3, "3.a"), 1, up=False, acting=False, silent=False),))
+    world = World((device("pdu"),), heard=(PeerObservation(Peer(3, "3.a"), 1, up=False, acting=False, silent=False),))
     await world.begin()
     await world.run(round(part_of_grace * SELF_FENCE_GRACE_S / TICK_S))
     assert world.agents.plugs["7"] is is_on

@@ -18,7 +18,7 @@ from loop_clock import pass_time
 from quorate.control.backup.backup import build_archive
 from quorate.control.cluster.alert_receivers import change_receiver, create_receiver
 from quorate.control.queries.status import cluster_status
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -38,8 +38,8 @@ async def add_receiver(world: NodeInMemory, name: str, **settings: Any) -> None:
     await run(world, lambda view, change_context: create_receiver(view, made, change_context))
 
 
-def heard(node: int, *, acting: bool = False, silent: bool = False) -> Heard:
-    return Heard(Peer(node, f"{node}.a"), epoch=1, up=True, acting=acting, silent=silent)
+def heard(node: int, *, acting: bool = False, silent: bool = False) -> PeerObservation:
+    return PeerObservation(Peer(node, f"{node}.a"), epoch=1, up=True, acting=acting, silent=silent)
 
 
 class Node:
@@ -54,7 +54,7 @@ class Node:
         self.context.clock = lambda: self.now_s  # in 1970, long before the receivers were created
         self.hears(heard(1, acting=True))
 
-    def hears(self, *others: Heard) -> None:
+    def hears(self, *others: PeerObservation) -> None:
         self.context.report = dataclasses.replace(REPORT, heard=others)
 
     async def start_service(self) -> None:

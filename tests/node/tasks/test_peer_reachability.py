@@ -9,7 +9,7 @@ from in_memory.task_context import GivenContext
 from servers.http2_server import http2_server, refusal
 
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.quorum.store_member import EtcdMemberStatus
@@ -28,7 +28,9 @@ async def test_node_with_heartbeats_but_an_unreachable_etcd_member_is_reported(t
         for node in (1, 2, 3):
             spec = replace(world.view.nodes[node].record, votes=1)
             await world.put((f"{keys.SPEC_NODE}{node}", spec))
-        heard = [Heard(Peer(node, f"{node}.a"), 1, up=True, acting=False, silent=node == 3) for node in (2, 3)]
+        heard = [
+            PeerObservation(Peer(node, f"{node}.a"), 1, up=True, acting=False, silent=node == 3) for node in (2, 3)
+        ]
         context = GivenContext(world.view, etcd_client=etcd_client)
         context.heard_nodes, context.urls = heard, dict.fromkeys((1, 2, 3), NOBODY)
         watch = PeerReachabilityTask(context)

@@ -41,7 +41,7 @@ def set_maintenance(session: Session, kind: str, name: str, for_s: int, *, off: 
 @DURATION_OPTION
 @OFF_OPTION
 @modifying_command
-def of_group(session: Session, name: str, for_s: int, off: bool) -> None:
+def group_maintenance(session: Session, name: str, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of a group.
 
     During maintenance, the cluster does not start, restart or move the group, even if its node fails. Running resources
@@ -60,7 +60,7 @@ def of_group(session: Session, name: str, for_s: int, off: bool) -> None:
 @DURATION_OPTION
 @OFF_OPTION
 @modifying_command
-def of_resource(session: Session, name: str, for_s: int, off: bool) -> None:
+def resource_maintenance(session: Session, name: str, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of a resource.
 
     During maintenance, failed health checks of the resource are ignored. The resource must be online. To begin
@@ -81,7 +81,7 @@ def of_resource(session: Session, name: str, for_s: int, off: bool) -> None:
 @DURATION_OPTION
 @OFF_OPTION
 @modifying_command
-def of_node(session: Session, name: str, for_s: int, off: bool) -> None:
+def node_maintenance(session: Session, name: str, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of a node.
 
     During maintenance, the cluster does not start, restart or move the groups of the node, even if the node fails. No
@@ -99,7 +99,7 @@ def of_node(session: Session, name: str, for_s: int, off: bool) -> None:
 @DURATION_OPTION
 @OFF_OPTION
 @modifying_command
-def of_cluster(session: Session, for_s: int, off: bool) -> None:
+def cluster_maintenance(session: Session, for_s: int, off: bool) -> None:
     r"""Begin or end maintenance of the whole cluster.
 
     During maintenance, the cluster does not start, restart or move any group, even if a node fails. Running resources

@@ -12,7 +12,7 @@ from typing import Literal, Protocol
 from quorate.control.execution.access import Caller
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.core.authority.messages import Report
+from quorate.core.authority.messages import SentinelReport
 from quorate.core.authority.timings import Timings
 from quorate.core.network.paths import PathState
 from quorate.model.cluster.enrolment import NodeCredentials
@@ -91,7 +91,7 @@ class Context(ReadContext, Protocol):
     def caller_with_key(self, key: str) -> Caller:
         """Return the node or user whose public key has this SHA-256 hash, or else a caller without a role."""
 
-    def report(self) -> Report | None:
+    def report(self) -> SentinelReport | None:
         """Return the latest report of this node's sentinel (its supervisor process), or None before the first."""
 
     def paths(self) -> tuple[PathState, ...]:

@@ -9,7 +9,7 @@ from typing import Any, Final, cast
 from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import FrozenReadContext, format_rfc3339, freeze_context
-from quorate.core.authority.messages import Report
+from quorate.core.authority.messages import SentinelReport
 from quorate.model.base import LocalValue
 from quorate.model.records import StoreSnapshot
 from quorate.model.resources.properties import PropertyValue
@@ -56,11 +56,11 @@ class _NoKeys(LocalValue):
 
 class _WorkerContext(FrozenReadContext, kw_only=True):
     store: _Reader
-    _report: Report | None
+    _report: SentinelReport | None
     _ids: random.Random
     secret_keys: SecretKeys = _NoKeys()
 
-    def report(self) -> Report | None:
+    def report(self) -> SentinelReport | None:
         return self._report
 
     def wall_time(self) -> str:

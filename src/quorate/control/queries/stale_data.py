@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from quorate.control.execution.read_context import ReadContext
-from quorate.core.authority.messages import Report
+from quorate.core.authority.messages import SentinelReport
 from quorate.core.quorum.quorum_health import QUORUM_RESOURCE_NAME
 from quorate.core.quorum.recovery import ForceQuorumPlan
 from quorate.core.quorum.votes import has_majority
@@ -33,7 +33,7 @@ def stale_data_problem(context: ReadContext) -> Problem | None:
 
 
 def store_outage_remedy(
-    report: Report | None,
+    report: SentinelReport | None,
     nodes: Iterable[NodeSpec],
     own: NodeSpec,
     voters: frozenset[int] = frozenset(),

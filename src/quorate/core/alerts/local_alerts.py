@@ -13,7 +13,7 @@ from quorate.core.alerts.cluster_alerts import (
     is_delivery_due,
     passes_filters,
 )
-from quorate.core.authority.messages import Heard, Report
+from quorate.core.authority.messages import PeerObservation, SentinelReport
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value, replace
 from quorate.model.cluster.nodes import NodeSpec
@@ -96,18 +96,20 @@ def _awaits_end(delivery: AlertDeliveryState) -> bool:
     return delivery.began and not delivery.ended and delivery.tries < MAX_DELIVERY_ATTEMPTS
 
 
-def is_alert_sender(node: int, heard: Iterable[Heard], stalled_daemons: Collection[int]) -> bool:
+def is_alert_sender(node: int, heard: Iterable[PeerObservation], stalled_daemons: Collection[int]) -> bool:
     """Return True if this node is among the lowest-numbered reachable nodes that are able to send alerts."""
     lower = {one.peer.node for one in heard if one.peer.node < node and not one.silent}
     return len(lower.difference(stalled_daemons)) < MAX_ALERT_SENDERS
 
 
-def has_coordinator(report: Report | None) -> bool:
+def has_coordinator(report: SentinelReport | None) -> bool:
     """Return True if this node is the acting coordinator, or receives heartbeats from it."""
     return report is not None and (report.acting or any(one.acting and not one.silent for one in report.heard))
 
 
-def describe_local_state(view: ClusterView, others: Collection[NodeSpec], report: Report, now_s: float) -> list[str]:
+def describe_local_state(
+    view: ClusterView, others: Collection[NodeSpec], report: SentinelReport, now_s: float
+) -> list[str]:
     """Describe, for an alert's text, which other nodes this node can reach and whether it still has its lease."""
     heard = {one.peer.node for one in report.heard if not one.silent}
     silent = sorted(spec.name for spec in others if spec.node not in heard)

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.messages import Peer, Unsettled
+from quorate.core.authority.messages import InDoubtTransaction, Peer
 from quorate.core.authority.step_context import Outcome, ResponseOutcome, StepContext, member_put_op
 from quorate.model import keys
 from quorate.model.base import MutableState
@@ -27,7 +27,7 @@ class JoinCandidate(MutableState):
     """Serial number of the first order to the sentinel that requires this candidate's acks; 0 if none."""
     counting: bool = False
     """True if the candidate acknowledges our heartbeats, so the sentinel should start to require its acks."""
-    unsettled: Unsettled | None = None
+    unsettled: InDoubtTransaction | None = None
 
 
 class AdmissionController:
@@ -44,11 +44,11 @@ class AdmissionController:
         """Return the joining nodes whose heartbeat acks this node already needs to stay coordinator."""
         return tuple(c.peer for c in self.candidates.values() if c.counting or c.unsettled is not None)
 
-    def unsettled(self) -> tuple[Unsettled, ...]:
+    def unsettled(self) -> tuple[InDoubtTransaction, ...]:
         """Return the admissions that were sent to the store and may still commit."""
         return tuple(c.unsettled for c in self.candidates.values() if c.unsettled is not None)
 
-    def adopt(self, unsettled: Unsettled) -> None:
+    def adopt(self, unsettled: InDoubtTransaction) -> None:
         """Resume an admission transaction that was still in flight when the previous daemon process exited."""
         self.candidates.setdefault(unsettled.peer, JoinCandidate(unsettled.peer, unsettled=unsettled))
 
@@ -136,7 +136,7 @@ class AdmissionController:
             purposes.AdmitNode(node), guards, (member_put_op(admitted), Delete(keys.join_request_key(node)))
         ):
             context.log_rule(11, "repeat admission" if candidate.unsettled else "admit", node)
-            candidate.unsettled = Unsettled(
+            candidate.unsettled = InDoubtTransaction(
                 "admission", candidate.peer, coordinator.record.epoch, keys.join_request_key(node), known.revision
             )
 

@@ -13,7 +13,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.failure_detection import SUSPICION_BACKOFF_FACTOR
 from quorate.core.authority.forced_epoch import peers_on_older_timeline
-from quorate.core.authority.messages import Peer, Unsettled
+from quorate.core.authority.messages import InDoubtTransaction, Peer
 from quorate.core.authority.step_context import (
     Outcome,
     ResponseOutcome,
@@ -53,7 +53,7 @@ class ClusterFormation:
         self.order_serial = 0
         """Serial number of the first order that tells the sentinel to stop acknowledging heartbeats. Formation
         writes nothing to etcd until the sentinel has confirmed it."""
-        self.unsettled: Unsettled | None = None
+        self.unsettled: InDoubtTransaction | None = None
         """A cluster formation transaction that may still commit. Meanwhile this node acknowledges no heartbeats: a
         late commit would replace a coordinator whose lease it had just extended (design §4, rule 8)."""
 
@@ -264,7 +264,7 @@ class ClusterFormation:
             return
         context.log_rule(13, why, context.node)
         if old is not None:
-            self.unsettled = Unsettled(
+            self.unsettled = InDoubtTransaction(
                 "forming", peer_of(old.record), view.epoch, keys.member_key(old.record.node), old.revision
             )
 

@@ -1,4 +1,4 @@
-"""Build the `Order` message, with which the daemon configures the sentinel (the process that enforces the lease).
+"""Build the `SentinelDesiredState` message, with which the daemon configures the sentinel (the process that enforces the lease).
 
 The message says which nodes the sentinel monitors, whose heartbeats it acknowledges, and whose acknowledgements it
 needs. The message can also demand that all resources of this node stop (design §4, rules 2 to 5, 8 and 11).
@@ -10,7 +10,7 @@ from quorate.core.authority.admission import AdmissionController
 from quorate.core.authority.cluster_formation import ClusterFormation
 from quorate.core.authority.coordinator_handover import CoordinatorHandover
 from quorate.core.authority.failure_detection import FailureDetector
-from quorate.core.authority.messages import Order, Peer, Unsettled
+from quorate.core.authority.messages import InDoubtTransaction, Peer, SentinelDesiredState
 from quorate.core.authority.step_context import StepContext, peer_of, power_off_attestation_of
 from quorate.model.base import MutableState
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
@@ -27,8 +27,8 @@ class MembershipOperations(MutableState):
 
 def build_sentinel_order(
     context: StepContext, duties: MembershipOperations, *, serial: int, up: bool, leads: bool, leaving: bool
-) -> Order:
-    """Build the `Order` message: the complete desired state for the process that enforces the lease.
+) -> SentinelDesiredState:
+    """Build the `SentinelDesiredState` message: the complete desired state for the process that enforces the lease.
 
     `up` says whether etcd records this node as up. `leads` says whether this node is the coordinator.
     """
@@ -53,13 +53,13 @@ def build_sentinel_order(
         watched = tuple(peer for peer in others if peer.node == coordinator)
     # A view that lags behind the coordinator record may lack a node that is up, whose acknowledgement is needed.
     complete = known is not None and view.position.revision >= known.revision
-    unsettled: tuple[Unsettled, ...] = (*duties.suspicions.unsettled(), *duties.admissions.unsettled())
+    unsettled: tuple[InDoubtTransaction, ...] = (*duties.suspicions.unsettled(), *duties.admissions.unsettled())
     if duties.formation.unsettled is not None:
         unsettled = (*unsettled, duties.formation.unsettled)
     counted = tuple(peer for peer in duties.admissions.counted() if peer not in others)
     required = (*others, *counted) if leads else ()
     block = complete and view.is_needed_for_quorum({context.node, *(p.node for p in others)})
-    return Order(
+    return SentinelDesiredState(
         serial=serial,
         incarnation=context.incarnation,
         up=up,

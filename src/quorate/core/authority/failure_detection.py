@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.messages import Peer, Unsettled
+from quorate.core.authority.messages import InDoubtTransaction, Peer
 from quorate.core.authority.step_context import (
     Outcome,
     ResponseOutcome,
@@ -71,7 +71,7 @@ class Suspicion(MutableState):
     declaration_sent: bool = False
     """True if this node sent a transaction that declares the peer down and does not know its outcome yet."""
     limit_logged: bool = False
-    unsettled: Unsettled | None = None
+    unsettled: InDoubtTransaction | None = None
 
 
 class FailureDetector:
@@ -89,7 +89,7 @@ class FailureDetector:
         """Return the peers whose heartbeats the sentinel must not acknowledge."""
         return frozenset(self.by_peer)
 
-    def unsettled(self) -> tuple[Unsettled, ...]:
+    def unsettled(self) -> tuple[InDoubtTransaction, ...]:
         """Return the transactions that declare a node down and may still commit (design §4, rule 8)."""
         return tuple(one.unsettled for one in self.by_peer.values() if one.unsettled is not None)
 
@@ -108,7 +108,7 @@ class FailureDetector:
 
     # ---------------------------------------------------------------- steps
 
-    def adopt(self, unsettled: Unsettled) -> None:
+    def adopt(self, unsettled: InDoubtTransaction) -> None:
         """Resume a node-down transaction that was still in flight when the previous daemon process exited."""
         suspicion = Suspicion(unsettled.peer, declaration_sent=True, unsettled=unsettled)
         self.by_peer.setdefault(unsettled.peer, suspicion)
@@ -163,7 +163,7 @@ class FailureDetector:
                 del self.by_peer[peer]
 
     @staticmethod
-    def _settled_by_view(unsettled: Unsettled, context: StepContext) -> bool:
+    def _settled_by_view(unsettled: InDoubtTransaction, context: StepContext) -> bool:
         return context.view.changed_since(unsettled.guarded_key, unsettled.guarded_revision)
 
     def record_order(self, serial: int, context: StepContext) -> None:
@@ -319,7 +319,7 @@ class FailureDetector:
             writes = (*writes, coordinator_put_op(context.node, coordinator.record.epoch + 1))
         if context.commit(purposes.DeclareDown(peer.node), guards, writes):
             suspicion.declaration_sent = True
-            suspicion.unsettled = Unsettled(
+            suspicion.unsettled = InDoubtTransaction(
                 "takeover" if takeover else "declaration",
                 peer,
                 coordinator.record.epoch,

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.core.authority.messages import Heard
+from quorate.core.authority.messages import PeerObservation
 
 EPOCHS_PER_TIMELINE: Final = 1_000_000
 LEGACY_FORCED_EPOCH_INCREMENT: Final = 1000
@@ -25,17 +25,17 @@ def forced_epoch(epoch: int, wall_s: float) -> int:
     return max(timeline_of(epoch) + 1, int(wall_s)) * EPOCHS_PER_TIMELINE
 
 
-def peers_on_newer_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
+def peers_on_newer_timeline(epoch: int, heard: Iterable[PeerObservation]) -> list[PeerObservation]:
     """Return the reachable peers on which quorum was forced after `epoch`; none if `epoch` is 0 (unknown)."""
     return [one for one in heard if epoch and not one.silent and timeline_of(one.epoch) > timeline_of(epoch)]
 
 
-def peers_on_older_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
+def peers_on_older_timeline(epoch: int, heard: Iterable[PeerObservation]) -> list[PeerObservation]:
     """Return the reachable peers that still use the cluster database from before a forced quorum."""
     return [one for one in heard if one.epoch and not one.silent and timeline_of(one.epoch) < timeline_of(epoch)]
 
 
-def was_quorum_forced_since(epoch: int, heard: Iterable[Heard]) -> bool:
+def was_quorum_forced_since(epoch: int, heard: Iterable[PeerObservation]) -> bool:
     """Return True if a peer's heartbeats show that quorum was forced after the coordinator term `epoch`.
 
     This node's cache is then obsolete, and an etcd watch cannot repair it, because the new etcd cluster reuses revision

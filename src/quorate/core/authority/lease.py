@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Final
 
-from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal
+from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer, RenewLease, SentinelDesiredState
 from quorate.core.authority.suspension import SuspendLimitsByGroup, Suspension
 from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION, KILL_DEADLINE_FRACTION, LeaseTimes, Timings
 
@@ -99,7 +99,7 @@ class LeasePhase(Enum):
 class LeaseState:
     """The fields of `Lease` that the sentinel preserves when it re-executes itself."""
 
-    order: Order
+    order: SentinelDesiredState
     lease_until: float
     ended: str
     released_epoch: int
@@ -120,7 +120,7 @@ class Lease:
     def __init__(self, node: int, timings: Timings, now: float) -> None:
         self.node = node
         self.timings = timings
-        self.order = Order(serial=0)
+        self.order = SentinelDesiredState(serial=0)
         """The desired state from the daemon that is in effect. Its incarnation changes only after the old one ended."""
         self.lease_until = 0.0
         """When the lease expires; 0.0 if none was granted yet. It only increases, until the lease is revoked."""
@@ -139,7 +139,7 @@ class Lease:
         node may take over without waiting (design §4, rule 12)."""
         self._ending = ""
         """The incarnation whose resources are being stopped, or an empty string. It never gets a lease again."""
-        self._next_order: Order | None = None
+        self._next_order: SentinelDesiredState | None = None
         """The daemon's latest order for a new incarnation; deferred until the current incarnation has ended."""
         self._store_role_until = 0.0
         """Until when the store has confirmed this node as coordinator of the current epoch; 0.0 if it has not."""
@@ -147,7 +147,7 @@ class Lease:
         self._acknowledged_at: dict[Peer, float] = {}
         """For each peer: when this node sent the newest heartbeat that the peer acknowledged in the current epoch."""
         self._all_acknowledged_at = 0.0
-        self._calculated_for: Order | None = None
+        self._calculated_for: SentinelDesiredState | None = None
         """The order for which `_all_acknowledged_at` was calculated; None if it must be calculated again."""
         self._progress_at = now
         self._hung = False
@@ -276,7 +276,7 @@ class Lease:
 
     # ---------------------------------------------------------------- events
 
-    def apply_order(self, order: Order, now: float) -> tuple[LeaseEffect, ...]:
+    def apply_order(self, order: SentinelDesiredState, now: float) -> tuple[LeaseEffect, ...]:
         """Apply the desired state that the daemon sent, and return the effects for the caller to execute.
 
         If `order` begins a new membership session, it is deferred until all resources have stopped. Other nodes take a
@@ -307,7 +307,7 @@ class Lease:
             return self._revoke("ordered by the daemon", now)
         return self._renew_as_coordinator(now)
 
-    def renew(self, renewal: Renewal, now: float) -> tuple[LeaseEffect, ...]:
+    def renew(self, renewal: RenewLease, now: float) -> tuple[LeaseEffect, ...]:
         """Renew the lease, because the store has confirmed this node's member record (design §4, rules 3 and 4)."""
         self.record_progress(now)
         if self.revoked or renewal.incarnation != self.order.incarnation or not self.order.up:
@@ -331,7 +331,9 @@ class Lease:
             self._store_role_until = 0.0
 
     @staticmethod
-    def _as_of_epoch(order: Order, epoch: int, coordinator: int, acknowledge: tuple[Peer, ...]) -> Order:
+    def _as_of_epoch(
+        order: SentinelDesiredState, epoch: int, coordinator: int, acknowledge: tuple[Peer, ...]
+    ) -> SentinelDesiredState:
         return replace(
             order,
             epoch=epoch,

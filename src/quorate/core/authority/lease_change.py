@@ -8,7 +8,7 @@ a shorter one is recorded only after the last long lease has expired.
 from __future__ import annotations
 
 from quorate.core.authority import purposes
-from quorate.core.authority.messages import Order
+from quorate.core.authority.messages import SentinelDesiredState
 from quorate.core.authority.step_context import (
     CommitRequest,
     Outcome,
@@ -35,7 +35,7 @@ class LeaseTimeAdjuster:
         self._followed_at: float | None = None
         """When the sentinel confirmed that it uses the lease times in `in_use`."""
 
-    def step(self, context: StepContext, wanted: LeaseTimes, last_order: Order) -> None:
+    def step(self, context: StepContext, wanted: LeaseTimes, last_order: SentinelDesiredState) -> None:
         """Advance the change to the `wanted` lease times. This node must be recorded as up."""
         me = context.view.members[context.node]
         recorded = lease_times_of(me.record, self.in_use)

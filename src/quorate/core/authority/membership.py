@@ -19,7 +19,7 @@ from quorate.core.authority.coordinator_handover import PARTITION_TIMEOUT_FACTOR
 from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.lease_change import LeaseTimeAdjuster
-from quorate.core.authority.messages import Order, Peer, Renewal, Report
+from quorate.core.authority.messages import Peer, RenewLease, SentinelDesiredState, SentinelReport
 from quorate.core.authority.renewal import renew_lease_via_store, renewal_from_response, update_cache_from_response
 from quorate.core.authority.single_node_lease import SingleNodeLease
 from quorate.core.authority.step_context import (
@@ -47,7 +47,7 @@ RESOURCE_HOST_WAIT_S = 5.0
 class MembershipStepResult(LocalValue):
     """Output of one `Membership` step: the sentinel's desired state, etcd requests and the next deadline."""
 
-    order: Order
+    order: SentinelDesiredState
     requests: tuple[Request, ...]
     notes: tuple[RuleLogEntry, ...]
     deadline: float | None
@@ -110,7 +110,7 @@ class Membership:
         self.single_node_lease = SingleNodeLease()
         self._new_lease_change = lease_change
         self._lease_change = lease_change(timings.lease_times)
-        self._order = Order(serial=0)
+        self._order = SentinelDesiredState(serial=0)
         self._proved_at = 0.0
         """When an etcd response last renewed this node's lease."""
         self._adopted = False
@@ -123,7 +123,7 @@ class Membership:
         me = view.members.get(self.node)
         return me is not None and me.record.state == "up" and me.record.incarnation == self.incarnation != ""
 
-    def is_coordinator(self, view: AuthorityView, report: Report) -> bool:
+    def is_coordinator(self, view: AuthorityView, report: SentinelReport) -> bool:
         """Return True if this node is the coordinator, has not released the role, and its cache is current."""
         known = view.coordinator
         return (
@@ -167,7 +167,7 @@ class Membership:
     # ---------------------------------------------------------------- the step
 
     def step(
-        self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]
+        self, now: float, view: AuthorityView, report: SentinelReport, busy: frozenset[purposes.Purpose]
     ) -> MembershipStepResult:
         """Run one step of the membership protocol. `busy` identifies the etcd requests that are in flight."""
         if not self._adopted:  # send no new order until the previous daemon's state is known
@@ -212,7 +212,7 @@ class Membership:
             order, tuple(context.requests), tuple(context.notes), deadline, context.lease_margin_s
         )
 
-    def adopt(self, report: Report) -> None:
+    def adopt(self, report: SentinelReport) -> None:
         """After a daemon restart, restore the previous daemon's state from the supervisor process's report.
 
         Only the first report contains this state, so call this method as soon as that report arrives. A node that an
@@ -387,8 +387,8 @@ class Membership:
 
     # ---------------------------------------------------------------- responses
 
-    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        """Process the outcome of an etcd request. Return a `Renewal` if the outcome renews the lease."""
+    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> RenewLease | None:
+        """Process the outcome of an etcd request. Return a `RenewLease` if the outcome renews the lease."""
         purpose = request.purpose
         assert isinstance(purpose, purposes.MembershipPurpose)
         if isinstance(outcome, ResponseOutcome):

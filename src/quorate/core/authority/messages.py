@@ -1,7 +1,7 @@
 """Define the messages of the sentinel, the supervisor process that enforces a node's lease.
 
 A sentinel talks to its node's daemon and to the sentinels of other nodes. The daemon always sends the complete desired
-state (`Order`), so the next message makes up for a lost or late one. Messages contain only plain values, to keep the
+state (`SentinelDesiredState`), so the next message makes up for a lost or late one. Messages contain only plain values, to keep the
 sentinel small.
 """
 
@@ -23,7 +23,7 @@ class Peer(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Unsettled:
+class InDoubtTransaction:
     """An in-doubt transaction: its outcome is unknown, and etcd may still commit it (design §4, rule 8).
 
     The transaction can commit only while `guarded_key` is at `guarded_revision`. The sentinel (the node's supervisor
@@ -38,7 +38,7 @@ class Unsettled:
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
+class SentinelDesiredState:
     """The complete desired state that the daemon sends to its sentinel, the process that enforces the lease."""
 
     serial: int
@@ -62,7 +62,7 @@ class Order:
     """Peers that this node suspects to be down if their heartbeats are missing."""
     members: tuple[Peer, ...] = ()
     """All other nodes that are up, each with the incarnation that the store records."""
-    unsettled: tuple[Unsettled, ...] = ()
+    unsettled: tuple[InDoubtTransaction, ...] = ()
     release_role: bool = False
     """True if the sentinel must give up the coordinator role of `epoch`, for example on a clean stop (rule 12)."""
     end_all: bool = False
@@ -74,7 +74,7 @@ class Order:
     """Peers that need no regular heartbeats, unless one of the two nodes is the coordinator (decision 0268)."""
 
 
-class GroupLimit(NamedTuple):
+class GroupSuspendLimit(NamedTuple):
     """A group's resources, and the maximum time that they may stay frozen after the node's lease expires."""
 
     group: str
@@ -87,11 +87,11 @@ class GroupLimit(NamedTuple):
 class SuspendLimits:
     """Message to the sentinel: how long each group may stay frozen after lease expiry. Unlisted groups stop."""
 
-    groups: tuple[GroupLimit, ...]
+    groups: tuple[GroupSuspendLimit, ...]
 
 
 @dataclass(frozen=True, slots=True)
-class Renewal:
+class RenewLease:
     """Message from the daemon: renew the lease, because etcd has confirmed that this node is a member.
 
     The lease counts from `since`, the time at which the etcd request was sent (design §4, rule 1).
@@ -145,7 +145,7 @@ class Acknowledgement:
     sent_at: float
 
 
-class Heard(NamedTuple):
+class PeerObservation(NamedTuple):
     """What this node knows about a peer from the peer's heartbeats."""
 
     peer: Peer
@@ -173,11 +173,11 @@ class Heard(NamedTuple):
     """When the last heartbeat of this incarnation arrived."""
 
 
-_STABLE_FIELDS = attrgetter(*(name for name in Heard._fields if name not in {"log", "seen_log", "at"}))
+_STABLE_FIELDS = attrgetter(*(name for name in PeerObservation._fields if name not in {"log", "seen_log", "at"}))
 
 
 @dataclass(frozen=True, slots=True)
-class Report:
+class SentinelReport:
     """The state of the lease and of all peers, which the sentinel (supervisor process) reports to the daemon."""
 
     serial: int
@@ -188,13 +188,13 @@ class Report:
     ended: str
     released_epoch: int
     acting: bool
-    heard: tuple[Heard, ...] = ()
+    heard: tuple[PeerObservation, ...] = ()
     silent: tuple[Peer, ...] = ()
     """Monitored peers whose heartbeats have been missing for the suspicion timeout."""
-    unsettled: tuple[Unsettled, ...] = field(default=())
+    unsettled: tuple[InDoubtTransaction, ...] = field(default=())
     watchdog_s: float = 0.0
     """Timeout of the armed watchdog, in seconds; 0.0 if no watchdog is armed."""
-    order: Order | None = None
+    order: SentinelDesiredState | None = None
     """The desired state in effect. Only the first report to a newly connected daemon contains it."""
     lapsed_at: float = 0.0
     """When a lease of this node last expired; 0.0 if that has never happened."""

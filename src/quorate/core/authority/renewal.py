@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import AuthorityView
-from quorate.core.authority.messages import Renewal
+from quorate.core.authority.messages import RenewLease
 from quorate.core.authority.step_context import ReadRequest, Request, ResponseOutcome, StepContext, member_put_op
 from quorate.model import keys
 from quorate.model.base import decode, replace
@@ -71,8 +71,8 @@ def update_cache_from_response(request: Request, result: StoreSnapshot | CommitR
                     view.update_key(key, None, result.position.revision)
 
 
-def renewal_from_response(node: int, incarnation: str, request: Request, outcome: ResponseOutcome) -> Renewal | None:
-    """Return a `Renewal` if this response to `RenewLease` or `ClearSuspicion` renews the lease, else None.
+def renewal_from_response(node: int, incarnation: str, request: Request, outcome: ResponseOutcome) -> RenewLease | None:
+    """Return a `RenewLease` if this response to `RenewLease` or `ClearSuspicion` renews the lease, else None.
 
     The renewal counts from when the request was sent, because another node may have marked this node as suspected
     before the response arrived.
@@ -85,7 +85,7 @@ def renewal_from_response(node: int, incarnation: str, request: Request, outcome
             written = [w for w in request.writes if isinstance(w, Put) and w.key == key]
             if not written:
                 return None
-            return Renewal(decode(written[0].value, MemberRecord, key).incarnation, 0, outcome.sent_at)
+            return RenewLease(decode(written[0].value, MemberRecord, key).incarnation, 0, outcome.sent_at)
         case StoreSnapshot() as snapshot:
             mine, lead = snapshot.get(key), snapshot.get(keys.COORDINATOR)
             if mine is None:
@@ -94,4 +94,4 @@ def renewal_from_response(node: int, incarnation: str, request: Request, outcome
             if record.state != "up" or record.incarnation != incarnation or record.suspicion is not None:
                 return None
             leads = decode(lead.value, CoordinatorRecord, keys.COORDINATOR) if lead else None
-            return Renewal(incarnation, leads.epoch if leads and leads.node == node else 0, outcome.sent_at)
+            return RenewLease(incarnation, leads.epoch if leads and leads.node == node else 0, outcome.sent_at)

@@ -9,7 +9,7 @@ from typing import TypeVar
 
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.heartbeat_intervals import PeerTimings
-from quorate.core.authority.messages import Heard, Peer, Report
+from quorate.core.authority.messages import Peer, PeerObservation, SentinelReport
 from quorate.core.authority.purposes import MembershipPurpose, Purpose
 from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.model import keys
@@ -72,7 +72,7 @@ class StepContext(MutableState):
     timings: Timings
     now: float
     view: AuthorityView
-    report: Report
+    report: SentinelReport
     incarnation: str
     busy: frozenset[Purpose] = frozenset()
     requests: list[Request] = []
@@ -126,7 +126,7 @@ class StepContext(MutableState):
         """Schedule another step of the membership state machine at the time `when`."""
         self.deadlines.append(when)
 
-    def heard(self, peer: Peer) -> Heard | None:
+    def heard(self, peer: Peer) -> PeerObservation | None:
         """Return the state of `peer` according to its heartbeats; None if the sentinel reports none."""
         return next((peer_state for peer_state in self.report.heard if peer_state.peer == peer), None)
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.step_context import StepContext, peer_of, power_off_attestation_of
 
 MAX_SUSPICION_DELAY_S: Final = 10.0
@@ -129,5 +129,5 @@ class SuspicionDelay:
         )
 
 
-def _latest_state_per_node(heard: tuple[Heard, ...]) -> list[Heard]:
+def _latest_state_per_node(heard: tuple[PeerObservation, ...]) -> list[PeerObservation]:
     return list({one.peer.node: one for one in sorted(heard, key=lambda one: one.at)}.values())

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from quorate.core.authority.messages import Report
+from quorate.core.authority.messages import SentinelReport
 from quorate.core.network.discovery import timings_of
 from quorate.core.timings.suspend_limits import suspend_obstacle
 from quorate.core.view.cluster_view import ClusterView
@@ -56,7 +56,7 @@ class LeaseExpiryTracker:
         self._pauses: list[NodePause] = []
         self._stalled_at: float | None = None
 
-    def handle_report(self, report: Report, wall_s: float) -> None:
+    def handle_report(self, report: SentinelReport, wall_s: float) -> None:
         """Detect a stall, an expired lease or a regained lease in a report of the lease supervisor (sentinel)."""
         if self._stalled_at is not None and report.stalled_at > self._stalled_at:
             self._pauses.append(NodePause(kind="stall", at_s=round(wall_s, 3), length_ms=_ms(report.stalled_s)))

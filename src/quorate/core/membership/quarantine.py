@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.authority.messages import Peer, Report
+from quorate.core.authority.messages import Peer, SentinelReport
 from quorate.core.authority.step_context import peer_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -46,7 +46,7 @@ class SharedOutageTracker:
         """The nodes whose heartbeats arrive now."""
         self._lease_until = self._renewed_at = 0.0
 
-    def handle_report(self, view: ClusterView, report: Report, profile_lease_s: float) -> None:
+    def handle_report(self, view: ClusterView, report: SentinelReport, profile_lease_s: float) -> None:
         """Update the set of nodes that share this node's outage, from a report of the lease supervisor.
 
         An isolation of this node counts as an outage after `profile_lease_s`, even if its own lease lasts longer.

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from collections.abc import Set as AbstractSet
 
-from quorate.core.authority.messages import Heartbeat, Order, Peer
+from quorate.core.authority.messages import Heartbeat, Peer, SentinelDesiredState
 
 
 class HeartbeatPauseTracker:
@@ -30,7 +30,7 @@ class HeartbeatPauseTracker:
     def __contains__(self, node: int) -> bool:
         return node in self._resting
 
-    def may_pause(self, order: Order, peer: Peer) -> bool:
+    def may_pause(self, order: SentinelDesiredState, peer: Peer) -> bool:
         """Return True if the daemon allows a heartbeat pause with `peer`, and neither node is the coordinator."""
         return order.coordinator not in (self._node, peer.node) and peer in order.may_rest
 
@@ -66,7 +66,7 @@ class HeartbeatPauseTracker:
         if node in self._resting and self._resting[node][1] <= now:
             self.resume(node, now)
 
-    def apply_order(self, order: Order, now: float) -> bool:
+    def apply_order(self, order: SentinelDesiredState, now: float) -> bool:
         """End the heartbeat pauses that the daemon's new `order` forbids. Return True if any pause ended."""
         needed = [node for node, (peer, _) in self._resting.items() if not self.may_pause(order, peer)]
         for node in needed:

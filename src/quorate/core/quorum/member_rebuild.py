@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
-from quorate.core.authority.messages import Heard
+from quorate.core.authority.messages import PeerObservation
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
@@ -48,7 +48,7 @@ def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec)
     return next(spec for spec in voters.values() if spec.node != node)
 
 
-def can_resync_member(other: Heard, seen: RaftLogPosition | None) -> bool:
+def can_resync_member(other: PeerObservation, seen: RaftLogPosition | None) -> bool:
     """Return True if the only other etcd voter can resync this node's wiped member.
 
     `seen` is that voter's last known Raft log position, and its log must not be older now. The voter must not be the

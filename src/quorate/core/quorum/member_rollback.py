@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final, Literal
 
-from quorate.core.authority.messages import Heard
+from quorate.core.authority.messages import PeerObservation
 from quorate.model.base import LocalValue
 from quorate.model.quorum.member_log import RaftLogPosition
 
@@ -61,7 +61,7 @@ class DataMismatch(LocalValue):
 StartDecision = Literal["start"] | LogRollback | LogAheadOfCluster | DelayMemberStart
 
 
-def detect_rollback(own: RaftLogPosition | None, heard: Iterable[Heard]) -> LogRollback | None:
+def detect_rollback(own: RaftLogPosition | None, heard: Iterable[PeerObservation]) -> LogRollback | None:
     """Return a rollback decision if peers have seen a longer Raft log than the local etcd member has, or None."""
     seen_by = {one.peer.node for one in heard if one.seen_log is not None and own and own.is_older_than(one.seen_log)}
     return LogRollback(tuple(sorted(seen_by))) if seen_by else None
@@ -78,7 +78,7 @@ def detect_local_rollback(
 
 
 def rollback_requiring_stop(
-    own: RaftLogPosition | None, heard: Collection[Heard], voters: int, *, led: bool
+    own: RaftLogPosition | None, heard: Collection[PeerObservation], voters: int, *, led: bool
 ) -> LogRollback | None:
     """Return `LogRollback` if the running etcd member must stop because its log was rolled back, or None.
 
@@ -91,12 +91,12 @@ def rollback_requiring_stop(
     return older if has_majority_without_member(heard, voters) else None
 
 
-def has_majority_without_member(heard: Iterable[Heard], voters: int) -> bool:
+def has_majority_without_member(heard: Iterable[PeerObservation], voters: int) -> bool:
     """Return True if peers' heartbeats show that a majority of etcd voters works without the local member."""
     return 2 * sum(one.log_led for one in heard if not one.silent) > voters
 
 
-def peers_seem_to_have_quorum(heard: Iterable[Heard], voters: int) -> bool:
+def peers_seem_to_have_quorum(heard: Iterable[PeerObservation], voters: int) -> bool:
     """Return True if a peer reports an etcd leader although this node's member is stopped.
 
     Such a report can be stale just after the member has exited. With only two voters, the result is always False.
@@ -106,7 +106,7 @@ def peers_seem_to_have_quorum(heard: Iterable[Heard], voters: int) -> bool:
 
 def decide_member_start(
     own: RaftLogPosition | None,
-    heard: Iterable[Heard],
+    heard: Iterable[PeerObservation],
     seen: Mapping[int, RaftLogPosition],
     others: Collection[int],
     waited_s: float,

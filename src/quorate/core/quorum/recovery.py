@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from quorate.core.authority.forced_epoch import timeline_of
-from quorate.core.authority.messages import Heard
+from quorate.core.authority.messages import PeerObservation
 from quorate.model.base import LocalValue
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 from quorate.model.quorum.member_log import RaftLogPosition
@@ -24,7 +24,7 @@ class ForceQuorumPlan(LocalValue):
     """The nodes and the quorum resource that the command must name."""
 
 
-def nodes_with_etcd_leader(epoch: int, heard: Collection[Heard]) -> frozenset[int]:
+def nodes_with_etcd_leader(epoch: int, heard: Collection[PeerObservation]) -> frozenset[int]:
     """Return the peers whose etcd members have a leader, ignoring peers split off by a forced quorum.
 
     `epoch` is the leadership term known to this node, and identifies its side of such a split. If it is 0, the highest
@@ -41,7 +41,7 @@ def nodes_with_etcd_leader(epoch: int, heard: Collection[Heard]) -> frozenset[in
 def plan_force_quorum(
     node: int,
     log: RaftLogPosition | None,
-    heard: Collection[Heard],
+    heard: Collection[PeerObservation],
     *,
     nodes: Collection[int],
     voters: frozenset[int],

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable
 from typing import Final, Literal
 
-from quorate.core.authority.messages import Heard
+from quorate.core.authority.messages import PeerObservation
 from quorate.core.authority.timings import Timings
 from quorate.model.base import LocalValue
 
@@ -217,7 +217,7 @@ class QuorumStorageController:
         return ClaimStorage(still)
 
 
-def has_active_peer(heard: Iterable[Heard]) -> bool:
+def has_active_peer(heard: Iterable[PeerObservation]) -> bool:
     """Return True if heartbeats show another node that is up and holds a valid lease."""
     return any(one.up and not one.silent and not one.suspended for one in heard)
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.core.authority.messages import GroupLimit, Report, SuspendLimits
+from quorate.core.authority.messages import GroupSuspendLimit, SentinelReport, SuspendLimits
 from quorate.core.authority.step_context import peer_of
 from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.network.blocked_heartbeats import possibly_down_nodes
@@ -28,7 +28,7 @@ def suspend_obstacle(view: ClusterView, group: str) -> str:
     return next((f"the type of resource {spec.name} does not allow it" for spec in refusing), "")
 
 
-def update_node_liveness(view: ClusterView, node: int, report: Report) -> None:
+def update_node_liveness(view: ClusterView, node: int, report: SentinelReport) -> None:
     """Update `view` with the nodes that are frozen, unreachable or without a lease, according to `report`."""
     others = frozenset(one.peer.node for one in report.heard if one.suspended and not one.silent)
     groups = set(report.suspended or ())
@@ -49,7 +49,7 @@ class SuspendLimitTracker:
 
     def __init__(self, node: int, view: ClusterView) -> None:
         self._node, self._view = node, view
-        self._limits: dict[str, GroupLimit] = {}
+        self._limits: dict[str, GroupSuspendLimit] = {}
         self._incarnation: str | None = None
 
     def update(self, touched: Iterable[str], incarnation: str) -> tuple[SuspendLimits, ...]:
@@ -70,7 +70,7 @@ class SuspendLimitTracker:
             del self._limits[group]
         return bool(deleted)
 
-    def _limit_of(self, group: str, incarnation: str) -> GroupLimit | None:
+    def _limit_of(self, group: str, incarnation: str) -> GroupSuspendLimit | None:
         view = self._view
         known, assigned, members = view.groups.get(group), view.assignments.get(group), view.resources_of.get(group)
         if known is None or assigned is None or not members:
@@ -80,7 +80,7 @@ class SuspendLimitTracker:
             one.is_replicated and has_replica(view, one, self._node) for one in members.values()
         ):
             return None
-        return GroupLimit(
+        return GroupSuspendLimit(
             group, 0.0 if suspend_obstacle(view, group) else known.record.suspend_timeout_s, tuple(sorted(members))
         )
 
@@ -88,7 +88,7 @@ class SuspendLimitTracker:
 # Detect from heartbeats which nodes' member records are stale. Safety does not depend on this module. A member record
 # says *up* until a coordinator has declared the node down. After a power loss of all nodes, or at the rate limit for
 # declaring nodes down, that takes a while, and the node's last status still shows its groups as online.
-def _nodes_without_lease(view: ClusterView, node: int, report: Report) -> set[int]:
+def _nodes_without_lease(view: ClusterView, node: int, report: SentinelReport) -> set[int]:
     """Return the nodes that etcd records as up, but that have no lease according to the heartbeats in `report`."""
     up = {number: known.record for number, known in view.authority.up().items()}
     has_restarted = node in up and up[node].incarnation != report.incarnation
@@ -110,7 +110,7 @@ def _nodes_without_lease(view: ClusterView, node: int, report: Report) -> set[in
     return found
 
 
-def _stuck_stopping_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
+def _stuck_stopping_nodes(view: ClusterView, node: int, report: SentinelReport) -> frozenset[int]:
     found = {node} if report.is_ending and report.now - report.lease_until >= SELF_FENCING_OVERDUE_AFTER_S else set()
     for one in report.heard:
         if one.up or one.silent or one.ended == one.peer.incarnation or one.peer.node in view.authority.joins:
@@ -121,7 +121,7 @@ def _stuck_stopping_nodes(view: ClusterView, node: int, report: Report) -> froze
     return frozenset(found)
 
 
-def _unreachable_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
+def _unreachable_nodes(view: ClusterView, node: int, report: SentinelReport) -> frozenset[int]:
     heard = {one.peer for one in report.heard if not one.silent}
     return frozenset(other for other, known in view.authority.up().items() if peer_of(known.record) not in heard) - {
         node

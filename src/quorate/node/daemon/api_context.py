@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, Literal
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.worker.process import WORKER_LIMITS, WorkerProcess
 from quorate.control.execution.access import Caller, caller_for_public_key
-from quorate.core.authority.messages import Report
+from quorate.core.authority.messages import SentinelReport
 from quorate.core.authority.timings import Timings
 from quorate.core.network.paths import PathState
 from quorate.core.quorum.member_health import parse_fsync_metrics
@@ -135,7 +135,7 @@ class ApiContext:
         users = read if self.view.cluster is not None else context.saved_cluster.users
         return caller_for_public_key(key, context.nodes(), users, context.wall_time_s())
 
-    def report(self) -> Report | None:
+    def report(self) -> SentinelReport | None:
         """Return the latest lease and heartbeat report from the node's supervisor (the sentinel), if any."""
         return self._context.report
 

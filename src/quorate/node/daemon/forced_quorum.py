@@ -6,7 +6,7 @@ from quorate.core.authority.forced_epoch import peers_on_newer_timeline, peers_o
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error
 from quorate.node.context import NodeContext
-from quorate.wire.sentinel_channel import EndProcess, MemberProgress
+from quorate.wire.sentinel_channel import MemberProgress, StopProcess
 
 
 def stop_if_quorum_was_forced(context: NodeContext) -> bool:
@@ -19,7 +19,7 @@ def stop_if_quorum_was_forced(context: NodeContext) -> bool:
         return False
     context.membership.give_up()
     context.membership.may_form = False
-    context.send_to_sentinel(EndProcess("etcd"))
+    context.send_to_sentinel(StopProcess("etcd"))
     context.send_to_sentinel(MemberProgress(None, in_use=False, led=False))
     nodes = tuple(replace(spec, votes=int(spec.node in newer), vote_pending=False) for spec in context.nodes())
     quorum = replace(context.quorum_spec, votes=0, vote_pending=False)

@@ -16,7 +16,7 @@ class HeartbeatIntervalUpdater:
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self._last_sent: channel.Pace | None = None
+        self._last_sent: channel.SetHeartbeatTimings | None = None
         self._use()
 
     def update(self) -> None:
@@ -26,7 +26,7 @@ class HeartbeatIntervalUpdater:
             self._last_sent = pace
             self._context.send_to_sentinel(pace)
 
-    def _use(self) -> channel.Pace:
+    def _use(self) -> channel.SetHeartbeatTimings:
         context, view = self._context, self._context.view
         cluster = view.cluster.record if view.cluster else context.saved_cluster.cluster
         quiet = context.non_heartbeat_networks()
@@ -35,7 +35,7 @@ class HeartbeatIntervalUpdater:
         context.timings = membership.timings = timings_of(cluster).with_heartbeat(paces.slowest)
         membership.paces = paces
         context.etcd_client.set_connect_timeout(context.timings.connect_timeout_s)
-        return channel.Pace(
+        return channel.SetHeartbeatTimings(
             timings_of(cluster),
             {
                 node: (round(pace.heartbeat_s * 1000, 3), round(pace.suspicion_s * 1000, 3))

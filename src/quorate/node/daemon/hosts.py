@@ -304,7 +304,7 @@ class HostConnections:
             self._forget_replicas(self._connections.pop(name))
             self.locks.restore(name, {})
             self._decisions.forget_dedicated_host(name)
-            self._send_to_sentinel(channel.EndProcess(f"{HOST_PROCESS_PREFIX}{name}"))
+            self._send_to_sentinel(channel.StopProcess(f"{HOST_PROCESS_PREFIX}{name}"))
 
     def _forget_replicas(self, connection: HostConnection) -> None:
         """Block promotion of the replicas in this host process until they have been loaded again."""

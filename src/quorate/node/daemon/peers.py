@@ -23,7 +23,7 @@ class PeerEndpoints:
         """Create the updater. `trusts_own_member` returns False until the local etcd data has been verified."""
         self._context = context
         self._trusts_own_member = trusts_own_member
-        self._last_sent: channel.Peers | None = None
+        self._last_sent: channel.SetPeerAddresses | None = None
         self._silent_nodes: frozenset[int] = frozenset()
         self._working: frozenset[int] = frozenset()
         """The nodes whose heartbeats show a working etcd member, while this node cannot reach the store."""
@@ -34,7 +34,7 @@ class PeerEndpoints:
         context = self._context
         nodes, view = context.nodes(), context.view
         quiet = context.non_heartbeat_networks()
-        peers = channel.Peers(
+        peers = channel.SetPeerAddresses(
             {spec.node: {n: a for n, a in spec.addresses.items() if n not in quiet} for spec in nodes},
             {spec.node: spec.fabric_address for spec in nodes},
             network_metrics(view),

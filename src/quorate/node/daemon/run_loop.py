@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextvars import Context
 
 from quorate.core.authority.forced_epoch import was_quorum_forced_since
-from quorate.core.authority.messages import Order, Renewal, SuspendLimits
+from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SuspendLimits
 from quorate.core.authority.step_context import RuleLogEntry
 from quorate.core.group_run import BringOnline
 from quorate.model.resources.workload import ResourceSpec
@@ -92,7 +92,7 @@ class RunLoop:
         With `stop_node`, the sentinel exits too. With `restart`, its exit status requests a restart of the node. A
         non-empty `archive_state` is the name suffix under which the sentinel archives the state directory.
         """
-        self._context.send_to_sentinel(channel.ServiceEnds(stop_node, archive_state, restart))
+        self._context.send_to_sentinel(channel.DaemonExiting(stop_node, archive_state, restart))
         self.ended.set()
 
     async def step_regularly(self) -> None:
@@ -117,7 +117,7 @@ class RunLoop:
         report, interval_s = self._context.report, self._context.timings.heartbeat_s
         if report is None or now - min(self._progress_at, report.now) >= interval_s:
             self._progress_at = now
-            self._context.send_to_sentinel(channel.Progress())
+            self._context.send_to_sentinel(channel.DaemonKeepalive())
 
     def step_if_needed(self) -> None:
         """Run the state machine if an input has changed or a timer is due."""
@@ -154,9 +154,9 @@ class RunLoop:
             self._decisions.step(self._stepped_at)
             for output in self._decisions.take_outputs():
                 match output:
-                    case Order() | SuspendLimits():
+                    case SentinelDesiredState() | SuspendLimits():
                         self._context.send_to_sentinel(output)
-                    case Renewal():
+                    case RenewLease():
                         self._context.send_to_sentinel(output)
                         self.lease_is_safe.set()
                     case StoreRequest():

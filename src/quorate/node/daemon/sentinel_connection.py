@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
-from quorate.core.authority.messages import Report
+from quorate.core.authority.messages import SentinelReport
 from quorate.core.network.paths import has_path_recovered
 from quorate.model.base import LocalValue, replace
 from quorate.node.context import NodeContext
@@ -42,16 +42,22 @@ class SentinelConnection:
         self._writer.write(channel.encode(message))
 
     async def messages(self) -> AsyncIterator[tuple[channel.ToDaemon, bool]]:
-        """Yield (message, is_last_in_batch) for each message from the sentinel, until EOF. May raise BadLine."""
+        """Yield (message, is_last_in_batch) for each message from the sentinel, until EOF. May raise ChannelProtocolError."""
         lines = channel.LineDecoder()
         while data := await self._reader.read(1 << 16):
             arrived = lines.feed(data)
             for message in arrived:
                 match message:
-                    case Report() | channel.StopNode() | channel.Processes() | channel.Paths() | channel.StateCopied():
+                    case (
+                        SentinelReport()
+                        | channel.StopNode()
+                        | channel.ProcessListReport()
+                        | channel.NetworkPathsReport()
+                        | channel.UpgradeStepResult()
+                    ):
                         yield message, message is arrived[-1]
                     case _:
-                        raise channel.BadLine(
+                        raise channel.ChannelProtocolError(
                             f"the sentinel sent {type(message).__name__}, which only the daemon may send"
                         )
 
@@ -79,23 +85,23 @@ class SentinelDispatcher(LocalValue):
         """Dispatch messages from the sentinel (the node's supervisor). Exit the daemon if the connection breaks."""
         async for message, is_newest in connection.messages():
             match message:
-                case Report():
+                case SentinelReport():
                     self._on_report(message)
                     if is_newest:  # with a step per report, a lagging daemon would never catch up
                         self.run_loop.step_if_needed()
                     continue
                 case channel.StopNode():
                     self.run_loop.spawn(self.shutdown.run())
-                case channel.StateCopied():
+                case channel.UpgradeStepResult():
                     self.upgrade.on_response(message)
-                case channel.Processes(running=running, request=request, cannot_suspend=why):
+                case channel.ProcessListReport(running=running, request=request, cannot_suspend=why):
                     membership = self.context.membership
                     membership.software = replace(membership.software, cannot_suspend=why)
                     self.upgrade.on_reexec(request)
                     self.context.processes = running
                     self.member_health.set_pid(running.get("etcd", 0))
                     self.hosts.on_processes(running)
-                case channel.Paths(paths=paths, duplicate_nodes=duplicate_nodes):
+                case channel.NetworkPathsReport(paths=paths, duplicate_nodes=duplicate_nodes):
                     self.context.view.stalled_daemons = message.stalled_services
                     if has_path_recovered(self.decisions.paths, paths):
                         self.hosts.announce_addresses()
@@ -104,7 +110,7 @@ class SentinelDispatcher(LocalValue):
         log.warning("sentinel connection", detail="the connection to the sentinel was lost, so the daemon exits")
         self.run_loop.ended.set()
 
-    def _on_report(self, report: Report) -> None:
+    def _on_report(self, report: SentinelReport) -> None:
         context = self.context
         context.report = report
         view = context.view

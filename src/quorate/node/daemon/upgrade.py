@@ -24,7 +24,7 @@ from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.threads import in_thread
-from quorate.wire.sentinel_channel import CopyState, ReplaceProgram, StateCopied
+from quorate.wire.sentinel_channel import DumpState, ReexecSentinel, UpgradeStepResult
 
 if TYPE_CHECKING:
     from quorate.control.execution.context import Context
@@ -63,7 +63,7 @@ class UpgradeTask:
         self._context = context
         self._api = api
         self._tried_version = ""
-        self._response: asyncio.Future[StateCopied] | None = None
+        self._response: asyncio.Future[UpgradeStepResult] | None = None
 
     def on_reexec(self, request: str) -> None:
         """Record that the node's supervisor process has re-executed itself. `request` is the upgrade's ID."""
@@ -80,7 +80,7 @@ class UpgradeTask:
             software = self._context.membership.software
             self._context.membership.software = replace(software, etcd=replace(software.etcd, restarts=True))
 
-    def on_response(self, response: StateCopied) -> None:
+    def on_response(self, response: UpgradeStepResult) -> None:
         """Pass the supervisor process's response to the upgrade step that is waiting for it."""
         if self._response is not None and not self._response.done():
             self._response.set_result(response)
@@ -121,7 +121,7 @@ class UpgradeTask:
             log.info("upgrade", detail=f"this node tries to continue with {python}", operation=request)
             await self._try_programs(python)
             await self._try_state(python)
-            why = (await self._call_sentinel(ReplaceProgram(python, request), REEXEC_TIMEOUT_S)).problem
+            why = (await self._call_sentinel(ReexecSentinel(python, request), REEXEC_TIMEOUT_S)).problem
         except UpgradeRefused as refusal:
             why = str(refusal)
         log.warning("upgrade", detail=f"this node keeps its release: {why}", operation=request)
@@ -143,14 +143,14 @@ class UpgradeTask:
 
     async def _try_state(self, python: str) -> None:
         """Dry-run the new release: it must resume from the sentinel's saved state. May raise UpgradeRefused."""
-        response = await self._call_sentinel(CopyState())
+        response = await self._call_sentinel(DumpState())
         if response.problem:
             raise UpgradeRefused(response.problem)
         await _run(python, DRY_RUN_TIMEOUT_S, *await in_thread(_trial))
 
     async def _call_sentinel(
-        self, message: CopyState | ReplaceProgram, timeout_s: float = SENTINEL_RESPONSE_TIMEOUT_S
-    ) -> StateCopied:
+        self, message: DumpState | ReexecSentinel, timeout_s: float = SENTINEL_RESPONSE_TIMEOUT_S
+    ) -> UpgradeStepResult:
         self._response = asyncio.get_running_loop().create_future()
         self._context.send_to_sentinel(message)
         try:

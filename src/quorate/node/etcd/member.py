@@ -33,7 +33,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
-from quorate.wire.sentinel_channel import EndProcess, RunProcess
+from quorate.wire.sentinel_channel import RunProcess, StopProcess
 
 PROMOTION_POLL_INTERVAL_S = 0.2
 """Seconds between the steps that add and promote a member.
@@ -164,7 +164,7 @@ class LocalMember:
         while not self._context.processes:
             await self._context.stepped()
         if self._is_abandoned:
-            self._context.send_to_sentinel(EndProcess("etcd"))
+            self._context.send_to_sentinel(StopProcess("etcd"))
         elif "etcd" in self._context.processes or await self._may_start():
             self.start_existing(self._context.local_spec(), self._context.nodes())
 
@@ -190,7 +190,7 @@ class LocalMember:
 
         Only safe for a learner, or for one of two voters.
         """
-        self._context.send_to_sentinel(EndProcess("etcd"))
+        self._context.send_to_sentinel(StopProcess("etcd"))
         await asyncio.sleep(PROMOTION_POLL_INTERVAL_S)  # the sentinel may just have started it again
         while "etcd" in self._context.processes:
             await self._context.stepped()
@@ -328,7 +328,7 @@ class LocalMember:
         """Archive the data directory of a removed etcd member. Such a directory is never reused (design §3)."""
         if "etcd" in self._context.processes or not self._stop_sent:
             # Otherwise the sentinel would restart the member after it exits, with a new directory.
-            self._context.send_to_sentinel(EndProcess("etcd"))
+            self._context.send_to_sentinel(StopProcess("etcd"))
             self._stop_sent = True
             return "this node's etcd member was removed from the cluster, so its process is stopped"
         self._stop_sent = False

@@ -14,7 +14,7 @@ from typing import Final
 from quorate.adapters.etcd.data_file import has_mismatched_wal
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.wal import UnreadableWal, read_wal_end
-from quorate.core.authority.messages import Heard
+from quorate.core.authority.messages import PeerObservation
 from quorate.core.quorum.member_rollback import (
     DataMismatch,
     DelayMemberStart,
@@ -37,7 +37,7 @@ from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 from quorate.wire import seen_logs
-from quorate.wire.sentinel_channel import EndProcess, MemberProgress
+from quorate.wire.sentinel_channel import MemberProgress, StopProcess
 
 CHECK_INTERVAL_S: Final = 0.2
 POSITION_SAVE_INTERVAL_S: Final = 1.0
@@ -180,7 +180,7 @@ class RollbackGuard:
     def _total_votes(self) -> int:
         return len(self._other_voters()) + 1 + self._context.quorum_spec.votes
 
-    def _has_to_compare(self, heard: Collection[Heard]) -> bool:
+    def _has_to_compare(self, heard: Collection[PeerObservation]) -> bool:
         """Return True if the local etcd member's data must be compared with the cluster's before the member starts.
 
         A comparison needs the other members to have quorum. If their quorum is only likely, compare just once.
@@ -298,7 +298,7 @@ class RollbackGuard:
         ):
             await self._compare()
         if self.blocked_by is not None:
-            self._context.send_to_sentinel(EndProcess("etcd"))
+            self._context.send_to_sentinel(StopProcess("etcd"))
 
     async def _has_leader(self) -> bool:
         """Ask the local etcd member whether it has a leader now. If it does not respond, use its last response."""
@@ -310,7 +310,7 @@ class RollbackGuard:
     async def block_diverged(self, what: str) -> None:
         """Stop the local etcd member and block its restart, because its data differs from the majority's."""
         await self._block_member(DataMismatch(what))
-        self._context.send_to_sentinel(EndProcess("etcd"))
+        self._context.send_to_sentinel(StopProcess("etcd"))
 
     async def _block_member(self, found: LogRollback | LogAheadOfCluster | DataMismatch) -> None:
         """Block the etcd member from starting. Save the reason on disk, unless the reason is a disk rollback."""

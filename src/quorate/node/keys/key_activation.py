@@ -34,7 +34,7 @@ class KeyActivator:
 
     async def activate(self, cas_changed: bool) -> None:
         """Make this node's processes reload the key files. If the trusted CAs have changed, restart etcd."""
-        self._context.send_to_sentinel(channel.HeartbeatKeys())
+        self._context.send_to_sentinel(channel.ReloadHeartbeatKeys())
         self._certificate_renewed()
         if not cas_changed:
             return

@@ -80,7 +80,7 @@ class TemporaryMemberRunner:
         Its directory and IP address are removed once the sentinel has reported that the process has exited.
         """
         context = self._context
-        context.send_to_sentinel(channel.EndProcess(PROCESS_NAME))
+        context.send_to_sentinel(channel.StopProcess(PROCESS_NAME))
         if not context.processes or PROCESS_NAME in context.processes:
             return  # the next call checks again
         if self._directory.exists():

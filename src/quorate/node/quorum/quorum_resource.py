@@ -232,7 +232,7 @@ class QuorumResourceTask:
         if self.storage_status.controls_storage:
             return
         context = self._context
-        context.send_to_sentinel(channel.EndProcess(channel.STORAGE_PROCESS_NAME))
+        context.send_to_sentinel(channel.StopProcess(channel.STORAGE_PROCESS_NAME))
         if self._running is not None:
             self._running.cancel()
             self._running = None

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from quorate.core.authority.messages import Report
+from quorate.core.authority.messages import SentinelReport
 from quorate.node.hardening import log
 from quorate.wire import sentinel_channel as channel
 
@@ -102,7 +102,7 @@ class DaemonConnection:
             data = b""
         try:
             messages = self._lines.feed(data)
-        except channel.BadLine as problem:
+        except channel.ChannelProtocolError as problem:
             log(f"the connection to the daemon failed: {problem}")
             data, messages = b"", []
         if not data:
@@ -115,7 +115,7 @@ class DaemonConnection:
         if self._connection is None:
             return
         previous = self._waiting.get(type(message))
-        if isinstance(message, Report) and isinstance(previous, Report) and message.order is None:
+        if isinstance(message, SentinelReport) and isinstance(previous, SentinelReport) and message.order is None:
             message = replace(message, order=previous.order)  # keep the order of a report that was never sent
         self._waiting[type(message)] = message
         self._flush()

@@ -17,7 +17,7 @@ from quorate.adapters.kernel.packet_filter import AddressGuardError, IsolationFi
 from quorate.node.hardening import log
 from quorate.node.sentinel.handles import HandleRegistry, terminate_handle
 from quorate.wire.handles import ProcessHandle
-from quorate.wire.sentinel_channel import CarryOutDrill
+from quorate.wire.sentinel_channel import InjectFailure
 
 NFT_TABLE_NAME: Final = "quorate_drill"
 MAX_ISOLATION_MS: Final = 120_000
@@ -32,7 +32,7 @@ class DrillRunner:
         self._ends_at = 0.0
         self._remove_filter()
 
-    def execute(self, drill: CarryOutDrill, peers: Collection[str], now: float) -> None:
+    def execute(self, drill: InjectFailure, peers: Collection[str], now: float) -> None:
         """Inject the drill's failure: kill a resource or this node, or block traffic with the `peers` addresses."""
         match drill.kind:
             case "crash":

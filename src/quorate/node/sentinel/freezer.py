@@ -23,7 +23,7 @@ from quorate.adapters.kernel.static_routes import MAX_ROUTES, StaticRoute, list_
 from quorate.adapters.process import syscalls
 from quorate.adapters.process.proc import list_child_pids, process_state
 from quorate.core.authority.lease import FreezeGroups
-from quorate.core.authority.messages import GroupLimit
+from quorate.core.authority.messages import GroupSuspendLimit
 from quorate.files import cgroups
 from quorate.files.unit_permissions import allow_start, forbid_start, start_permission_path
 from quorate.node.hardening import log
@@ -73,7 +73,7 @@ class Freezer:
         self._is_settled = False
         self._check_at = self._search_at = 0.0
 
-    def set_groups(self, groups: Iterable[GroupLimit]) -> None:
+    def set_groups(self, groups: Iterable[GroupSuspendLimit]) -> None:
         """Set the resources of each group that may run on this node."""
         self._resources_of = {one.group: one.resources for one in groups}
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from quorate.core.authority.lease import LeaseState
-from quorate.core.authority.messages import Order, Peer, SuspendLimits
+from quorate.core.authority.messages import Peer, SentinelDesiredState, SuspendLimits
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
 from quorate.node.sentinel.loop import HeartbeatLoopState, ReceivedFrame
@@ -29,7 +29,7 @@ The peers of any further sockets reconnect and report everything again."""
 STATE_FORMAT_VERSION: Final = 2
 """The file's format version. A release with another format rejects the state, so the running release stays."""
 
-ConfigMessage = channel.Peers | channel.Pace | SuspendLimits
+ConfigMessage = channel.SetPeerAddresses | channel.SetHeartbeatTimings | SuspendLimits
 """The messages that the daemon sends only when their content changes."""
 
 
@@ -154,7 +154,15 @@ def read(path: Path, key: bytes) -> HandOverState:
             request=str(raw["request"]),
             stand_in=int(raw["stand_in"]),
         )
-    except (OSError, ValueError, KeyError, TypeError, AttributeError, channel.BadLine, frames.BadDatagram) as problem:
+    except (
+        OSError,
+        ValueError,
+        KeyError,
+        TypeError,
+        AttributeError,
+        channel.ChannelProtocolError,
+        frames.BadDatagram,
+    ) as problem:
         raise InvalidHandOverState(
             f"the state of the sentinel cannot be read: {type(problem).__name__}: {problem}"
         ) from problem
@@ -162,7 +170,7 @@ def read(path: Path, key: bytes) -> HandOverState:
 
 def _loop(raw: Mapping[str, Any], key: bytes) -> HeartbeatLoopState:
     order = channel.decode(raw["order"].encode())
-    if not isinstance(order, Order):
+    if not isinstance(order, SentinelDesiredState):
         raise InvalidHandOverState("the order of the daemon is missing")
     return HeartbeatLoopState(
         lease=LeaseState(

@@ -12,7 +12,15 @@ from typing import NamedTuple
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings, transition_timings
 from quorate.core.authority.lease import Lease, LeaseEffect, LeaseState
-from quorate.core.authority.messages import Acknowledgement, Heard, Heartbeat, Order, Peer, Renewal, Report
+from quorate.core.authority.messages import (
+    Acknowledgement,
+    Heartbeat,
+    Peer,
+    PeerObservation,
+    RenewLease,
+    SentinelDesiredState,
+    SentinelReport,
+)
 from quorate.core.authority.suspension import SuspendLimitsByGroup
 from quorate.core.authority.timings import Timings
 from quorate.core.network.heartbeat_pauses import HeartbeatPauseTracker
@@ -49,7 +57,7 @@ class SendDatagram(NamedTuple):
     frame: Frame
 
 
-Output = SendDatagram | Report | LeaseEffect
+Output = SendDatagram | SentinelReport | LeaseEffect
 
 
 class ReceivedFrame(NamedTuple):
@@ -305,7 +313,7 @@ class SentinelLoop:
         self._schedule = HeartbeatSchedule(paces, now)
         self._send_heartbeats(now)
 
-    def on_order(self, order: Order, now: float) -> None:
+    def on_order(self, order: SentinelDesiredState, now: float) -> None:
         """Apply the node role and cluster membership that the daemon has sent, and queue a status report."""
         asked, up = self.lease.order.admitting, self.lease.order.up
         self._outputs += self.lease.apply_order(order, now)
@@ -316,7 +324,7 @@ class SentinelLoop:
             self._send_heartbeats(now)  # the peers then acknowledge immediately, or grant the first lease
         self._report(now)
 
-    def on_renewal(self, renewal: Renewal, now: float) -> None:
+    def on_renewal(self, renewal: RenewLease, now: float) -> None:
         """Extend this node's lease, or its term as cluster coordinator, after the daemon renewed it through etcd."""
         acting = self.lease.acting(now)
         reported_late = self._reported_at >= self._renewal_due_at()
@@ -471,7 +479,7 @@ class SentinelLoop:
         self._reported_at = now
         lease = self.lease
         self._outputs.append(
-            Report(
+            SentinelReport(
                 serial=lease.order.serial,
                 now=now,
                 incarnation=lease.order.incarnation,
@@ -492,16 +500,16 @@ class SentinelLoop:
         )
 
     def report_now(self, now: float) -> None:
-        """Queue a status report for a newly connected daemon, including the last `Order` that any daemon sent."""
+        """Queue a status report for a newly connected daemon, including the last `SentinelDesiredState` that any daemon sent."""
         self._report(now, with_order=True)
 
 
 def _summarize_peers(
     links: PeerMonitor, lease: Lease, exchange: HeartbeatExchange, paces: PeerTimings, now: float
-) -> tuple[Heard, ...]:
+) -> tuple[PeerObservation, ...]:
     heard = links.heard(now)
     return tuple(
-        Heard(
+        PeerObservation(
             peer=beat.sender,
             epoch=beat.epoch,
             up=beat.up,

@@ -49,10 +49,10 @@ class SentinelReexec:
         options: Mapping[str, object],
         selector: selectors.BaseSelector,
         state: Callable[[], HandOverState | None],
-        respond: Callable[[channel.StateCopied], None],
+        respond: Callable[[channel.UpgradeStepResult], None],
         stand_in: Callable[[], None],
     ) -> None:
-        self.pending: channel.ReplaceProgram | None = None
+        self.pending: channel.ReexecSentinel | None = None
         """The request to execute after the next lease renewal."""
         self._file_paths = file_paths
         self._options = options
@@ -65,14 +65,16 @@ class SentinelReexec:
         """Write the sentinel's state to a file, so that the new release can test resuming from it."""
         state = self._state()
         if state is None:
-            self._respond(channel.StateCopied("the sentinel is killing processes or removing addresses right now"))
+            self._respond(
+                channel.UpgradeStepResult("the sentinel is killing processes or removing addresses right now")
+            )
             return
         try:
             self._write(state)
         except OSError as problem:
-            self._respond(channel.StateCopied(f"the state of the sentinel cannot be written: {problem}"))
+            self._respond(channel.UpgradeStepResult(f"the state of the sentinel cannot be written: {problem}"))
         else:
-            self._respond(channel.StateCopied())
+            self._respond(channel.UpgradeStepResult())
 
     def execute_pending(self) -> None:
         """Re-execute this process with a new release, if the daemon has requested that.
@@ -91,7 +93,7 @@ class SentinelReexec:
                 next_program, selectors.EVENT_READ, lambda: self._hand_over(pending.request, next_program)
             )
 
-    def _execute(self, pending: channel.ReplaceProgram) -> socket.socket | None:
+    def _execute(self, pending: channel.ReexecSentinel) -> socket.socket | None:
         """Fork, then exec in the parent. In the child, return a socket to the parent. Return None on failure."""
         log(f"the sentinel replaces its program by {pending.python}")
         own, of_next = socket.socketpair()
@@ -125,7 +127,7 @@ class SentinelReexec:
         own.close()
         of_next.close()
         log(f"the sentinel keeps its program: {why}")
-        self._respond(channel.StateCopied(why))
+        self._respond(channel.UpgradeStepResult(why))
         return None
 
     def _hand_over(self, request: str, next_program: socket.socket) -> None:

@@ -61,7 +61,7 @@ class ProcessSupervisor:
         selector: selectors.BaseSelector,
         handles_server: HandlesServer,
         guard: str,
-        send: Callable[[channel.Processes], None],
+        send: Callable[[channel.ProcessListReport], None],
     ) -> None:
         self.children = ChildProcessTable(
             file_paths.log, self._on_start, self._on_exit, self._may_start, PrivilegeDropper(file_paths)
@@ -154,7 +154,7 @@ class ProcessSupervisor:
 
     def report(self) -> None:
         """Report the running processes to the daemon."""
-        self._send(channel.Processes(self.children.running(), self._request, self.cannot_suspend))
+        self._send(channel.ProcessListReport(self.children.running(), self._request, self.cannot_suspend))
 
     # ---------------------------------------------------------------- upgrades
 

@@ -32,7 +32,7 @@ class PathReporter:
         """Force the next report of network path states, because a daemon has just connected."""
         self._report_at = 0.0
 
-    def due_report(self, links: PeerMonitor, now: float) -> channel.Paths | None:
+    def due_report(self, links: PeerMonitor, now: float) -> channel.NetworkPathsReport | None:
         """Return the states of all network paths to peers, or None if no report to the daemon is due."""
         paths = self._exchange.paths
         paths.detect_lost_paths(now)
@@ -47,7 +47,7 @@ class PathReporter:
             self.lost = lost
         beats = links.heard(now).values()
         stalled = tuple(beat.sender.node for beat in beats if beat.service_age_ms >= DAEMON_STALL_THRESHOLD_MS)
-        return channel.Paths(states, self._exchange.sessions.duplicate_nodes(now), stalled)
+        return channel.NetworkPathsReport(states, self._exchange.sessions.duplicate_nodes(now), stalled)
 
     @staticmethod
     def _log(state: PathState, *, was_lost: bool) -> None:

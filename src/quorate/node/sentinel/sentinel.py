@@ -30,7 +30,7 @@ from quorate.core.authority.lease import (
     StopAllResources,
     ThawGroups,
 )
-from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
+from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SentinelReport, SuspendLimits
 from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION, KILL_DEADLINE_FRACTION, HeartbeatTiming
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
@@ -325,7 +325,7 @@ class Sentinel:
             match output:
                 case SendDatagram(node=node, network=network, frame=frame):
                     self._network.send(node, network, frame)
-                case Report():
+                case SentinelReport():
                     self._daemon_connection.send(output)
                 case StopAllResources(incarnation=incarnation, reason=reason):
                     self._terminate_all(incarnation, reason)
@@ -383,14 +383,14 @@ class Sentinel:
         now = boot_time_s()
         self._processes.hang_detector.on_progress(now)
         match message:
-            case Order():
+            case SentinelDesiredState():
                 self.loop.on_order(message, now)
-            case Renewal():
+            case RenewLease():
                 self.loop.on_renewal(message, now)
-            case channel.Progress():
+            case channel.DaemonKeepalive():
                 self.loop.on_progress(now)
-            case channel.Peers():
-                self._settings[channel.Peers] = message
+            case channel.SetPeerAddresses():
+                self._settings[channel.SetPeerAddresses] = message
                 self._fabric_addresses = message.fabric
                 self._fabric.choice.metrics = message.metrics
                 self.loop.exchange.paths.history_length = message.history_length
@@ -398,8 +398,8 @@ class Sentinel:
             case SuspendLimits():
                 self._settings[SuspendLimits] = message
                 self._limit_suspension()
-            case channel.Pace(timings=timings, peers=peers):
-                self._settings[channel.Pace] = message
+            case channel.SetHeartbeatTimings(timings=timings, peers=peers):
+                self._settings[channel.SetHeartbeatTimings] = message
                 self._processes.hang_detector.hang_limit_s = timings.hang_limit_s
                 by_node = {
                     node: HeartbeatTiming(beat / 1000, silence / 1000) for node, (beat, silence) in peers.items()
@@ -407,7 +407,7 @@ class Sentinel:
                 self.loop.set_timings(timings, now, PeerTimings(timings.pace, by_node))
             case channel.MemberProgress(log=member_log, in_use=in_use, led=led):
                 self.loop.set_member_log(member_log, now, in_use=in_use, led=led)
-            case channel.HeartbeatKeys():
+            case channel.ReloadHeartbeatKeys():
                 self._network.use_keys(self.file_paths.heartbeat_key.read_bytes())
             case _:
                 self._handle_process_command(message, now)
@@ -422,16 +422,16 @@ class Sentinel:
                 self._processes.run_console(now)
             case channel.RestartProcess(name=name):
                 self._processes.children.kill(name)
-            case channel.CopyState():
+            case channel.DumpState():
                 self._reexecutor.save_state()
-            case channel.ReplaceProgram():
+            case channel.ReexecSentinel():
                 self._reexecutor.pending = message
-            case channel.CarryOutDrill():
+            case channel.InjectFailure():
                 others = peer_addresses(self.node, self._network.addresses, self._fabric_addresses)
                 self._drills.execute(message, others, now)
-            case channel.EndProcess(name=name):
+            case channel.StopProcess(name=name):
                 self._processes.children.stop(name)
-            case channel.ServiceEnds(stop_node=stop_node, archive_state=suffix, restart=restart):
+            case channel.DaemonExiting(stop_node=stop_node, archive_state=suffix, restart=restart):
                 self._archive_suffix = suffix or self._archive_suffix
                 self.exit_status = RESTART_EXIT_STATUS if restart else 0
                 if stop_node:

@@ -34,7 +34,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
-from quorate.wire.sentinel_channel import CarryOutDrill
+from quorate.wire.sentinel_channel import InjectFailure
 
 CHECK_INTERVAL_S: Final = 0.5
 SCHEDULE_CHECK_INTERVAL_S: Final = 60.0
@@ -85,7 +85,7 @@ class DrillTask:
         noted = Put(keys.DRILL + drill.id, encode(replace(drill, carried_out=True)))
         if (await self._context.store.commit([unchanged_guard(noted.key, known)], [noted])).succeeded:
             duration_s = 2 * self._context.timings.takeover_bound_s + DRILL_ISOLATION_MARGIN_S
-            self._context.send_to_sentinel(CarryOutDrill(drill.kind, drill.resource, round(1000 * duration_s)))
+            self._context.send_to_sentinel(InjectFailure(drill.kind, drill.resource, round(1000 * duration_s)))
 
     async def _violations(self, drill: Drill, wall_s: float) -> str:
         current = self._view.copy_with_writes(())

@@ -16,7 +16,7 @@ from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.api.forwarding import Forwarder
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
-from quorate.core.authority.messages import Heard, Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.quorum.member_rollback import (
     StartDecision,
     decide_member_start,
@@ -89,11 +89,11 @@ class WitnessRollbackGuard:
 
     async def _query_all(
         self, log: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], *, in_use: bool
-    ) -> list[Heard]:
+    ) -> list[PeerObservation]:
         """Send the witness's WAL position to all nodes. Return the position that each node has on record for it."""
         responses = await asyncio.gather(*(self._query(node, log, in_use=in_use) for node in nodes))
         return [
-            Heard(Peer(node.node, ""), epoch=0, up=False, acting=False, silent=False, seen_log=response)
+            PeerObservation(Peer(node.node, ""), epoch=0, up=False, acting=False, silent=False, seen_log=response)
             for node, response in zip(nodes, responses, strict=True)
             if response is not None
         ]

@@ -14,7 +14,7 @@ from quorate.core.authority.coordinator_handover import CoordinatorHandover
 from quorate.core.authority.failure_detection import FailureDetector, Suspicion
 from quorate.core.authority.lease_change import LeaseTimeAdjuster
 from quorate.core.authority.membership import Membership, MembershipStepResult
-from quorate.core.authority.messages import Peer, Renewal, Report
+from quorate.core.authority.messages import Peer, RenewLease, SentinelReport
 from quorate.core.authority.step_context import CommitRequest, Outcome, Request, ResponseOutcome, StepContext
 from quorate.core.authority.suspicion_delay import SuspicionDelay
 from quorate.core.authority.timings import LeaseTimes
@@ -37,7 +37,7 @@ class RenewsWhileSuspected(Membership):
 
     @override
     def step(
-        self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]
+        self, now: float, view: AuthorityView, report: SentinelReport, busy: frozenset[purposes.Purpose]
     ) -> MembershipStepResult:
         known = view.members.get(self.node)
         if known is not None:
@@ -45,7 +45,7 @@ class RenewsWhileSuspected(Membership):
         return super().step(now, view, report, busy)
 
     @override
-    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> RenewLease | None:
         if isinstance(outcome, ResponseOutcome) and isinstance(outcome.result, StoreSnapshot):
             items = tuple(
                 replace(item, value=encode(_unsuspected(decode(item.value, MemberRecord))))
@@ -66,7 +66,7 @@ class AdoptsOldAnswers(Membership):
     """Broken rule: an old response of the store overwrites newer member records."""
 
     @override
-    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> RenewLease | None:
         renewal = super().handle_outcome(request, outcome, now, view)
         if isinstance(outcome, ResponseOutcome):
             result = outcome.result
@@ -81,7 +81,7 @@ class KeepsRoleAfterRelease(Membership):
     """Broken rule: the daemon continues to act as coordinator after its sentinel has released the role."""
 
     @override
-    def is_coordinator(self, view: AuthorityView, report: Report) -> bool:
+    def is_coordinator(self, view: AuthorityView, report: SentinelReport) -> bool:
         return super().is_coordinator(view, dataclasses.replace(report, released_epoch=0))
 
 
@@ -92,7 +92,7 @@ class WaitsHalf(Membership):
     """Broken rule: a node is declared down after half of the wait, because the wait seems to have begun earlier."""
 
     @override
-    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> RenewLease | None:
         return super().handle_outcome(request, outcome, now - self.timings.declaration_wait_s / 2, view)
 
 
@@ -100,7 +100,7 @@ class ForgetsUnknownOutcomes(Membership):
     """Broken rule: a transaction of unknown outcome that declares a node down or admits it counts as refused."""
 
     @override
-    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> RenewLease | None:
         if not isinstance(outcome, ResponseOutcome) and isinstance(
             request.purpose, purposes.DeclareDown | purposes.AdmitNode
         ):
@@ -113,7 +113,7 @@ class IgnoresExpulsionLimit(Membership):
 
     @override
     def step(
-        self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]
+        self, now: float, view: AuthorityView, report: SentinelReport, busy: frozenset[purposes.Purpose]
     ) -> MembershipStepResult:
         view.expulsions_left = None
         return super().step(now, view, report, busy)
@@ -207,7 +207,7 @@ class ReportsHalfTimeout(DaemonStateMachine):
     """Broken rule: a node reports only half of its watchdog's time-out."""
 
     @override
-    def on_report(self, on_report: Report) -> None:
+    def on_report(self, on_report: SentinelReport) -> None:
         super().on_report(dataclasses.replace(on_report, watchdog_s=on_report.watchdog_s / 2))
 
 
@@ -244,7 +244,7 @@ class VotesWithOldDisk(MemberDisk):
     """Broken rule: an etcd member votes although its disk is older than what other nodes saw of it."""
 
     @override
-    def _decide(self, own: RaftLogPosition, report: Report, waited_s: float) -> None:
+    def _decide(self, own: RaftLogPosition, report: SentinelReport, waited_s: float) -> None:
         self.runs = True
 
 

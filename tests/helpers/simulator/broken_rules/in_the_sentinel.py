@@ -6,7 +6,7 @@ import math
 from dataclasses import replace
 
 from quorate.core.authority.lease import Lease, LeaseEffect, LeasePhase, PublishLeaseExpiry, ThawGroups
-from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer, Renewal
+from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer, RenewLease
 from quorate.core.network.sessions import HeartbeatVerdict, PeerSessions, SenderIdentity, SessionHeader
 from quorate.node.sentinel.loop import HeartbeatLoopState, SentinelLoop
 from quorate.runtime.overriding import override
@@ -16,7 +16,7 @@ class LeaseFromReceipt(Lease):
     """Broken rule: a renewal of the lease counts from the moment when its response arrives."""
 
     @override
-    def renew(self, renewal: Renewal, now: float) -> tuple[LeaseEffect, ...]:
+    def renew(self, renewal: RenewLease, now: float) -> tuple[LeaseEffect, ...]:
         return super().renew(replace(renewal, since=now), now)
 
     @override

@@ -11,7 +11,7 @@ from in_memory.task_context import REPORT
 from quorate.core.authority import purposes
 from quorate.core.authority.lease import Lease, PublishLeaseExpiry
 from quorate.core.authority.membership import Membership
-from quorate.core.authority.messages import Acknowledgement, Order, Peer, Renewal, Unsettled
+from quorate.core.authority.messages import Acknowledgement, InDoubtTransaction, Peer, RenewLease, SentinelDesiredState
 from quorate.core.authority.step_context import CommitRequest, ResponseOutcome
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.group_run import BringOnline, UpdateSpec
@@ -62,7 +62,7 @@ def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonStateMa
     }
     changes = [WatchEvent(key, encode(value), 10 + n) for n, (key, value) in enumerate(written.items())]
     loop.on_watch(StorePosition(1, 30), changes)
-    loop.on_report(replace(REPORT, order=Order(serial=1, incarnation="2.a", up=True)))
+    loop.on_report(replace(REPORT, order=SentinelDesiredState(serial=1, incarnation="2.a", up=True)))
     return loop
 
 
@@ -205,7 +205,9 @@ def test_group_is_started_when_the_lease_is_valid_again() -> None:
     loop = owner_of_a_group()
     loop.step(10.0)
     loop.take_outputs()
-    loop.on_report(replace(REPORT, now=10.1, lease_until=11.0, order=Order(serial=1, incarnation="2.a", up=True)))
+    loop.on_report(
+        replace(REPORT, now=10.1, lease_until=11.0, order=SentinelDesiredState(serial=1, incarnation="2.a", up=True))
+    )
     loop.step(10.1)
     assert [output.group for output in loop.take_outputs() if isinstance(output, HostCommand)] == ["g"]
 
@@ -233,9 +235,9 @@ def test_replica_is_opened_when_the_lease_begins_after_the_last_change() -> None
 def test_restarted_daemon_keeps_the_last_order_until_it_has_read_the_store() -> None:
     """Found in the lab: a daemon restarted while the store was blocked. It sent *not up*, and a group stopped."""
     other = Peer(1, "1.a")
-    previous = Order(
+    previous = SentinelDesiredState(
         serial=7, incarnation="2.a", up=True, epoch=3, coordinator=2, acknowledge=(other,), required=(other,),
-        votes_block=True, watched=(other,), unsettled=(Unsettled("declaration", Peer(3, "3.a"), 3, "member/3", 9),),
+        votes_block=True, watched=(other,), unsettled=(InDoubtTransaction("declaration", Peer(3, "3.a"), 3, "member/3", 9),),
     )  # fmt: skip
     loop = new_service()
     sentinel = Lease(2, FAST_TIMINGS, now=0.0)
@@ -243,7 +245,7 @@ def test_restarted_daemon_keeps_the_last_order_until_it_has_read_the_store() -> 
     loop.on_report(replace(REPORT, serial=7, lease_until=1.5, acting=True, order=previous))
     loop.step(1.0)
     for output in loop.take_outputs():
-        assert isinstance(output, Order), "nothing can be asked of a store that was never read"
+        assert isinstance(output, SentinelDesiredState), "nothing can be asked of a store that was never read"
         sentinel.apply_order(output, 1.0)
     assert sentinel.order == previous
     assert sentinel.handle_acknowledgement(Acknowledgement(other, Peer(2, "2.a"), 3, 0.9), 1.0) == (
@@ -261,7 +263,7 @@ def test_daemon_continues_the_incarnation_if_two_reports_precede_its_first_step(
     }
 
 
-def own_stop_taken_back(order: Order) -> bool:
+def own_stop_taken_back(order: SentinelDesiredState) -> bool:
     """Return True if a daemon that starts with this order removes *stopping* from the intent of its node."""
     loop = new_service()
     loop.on_report(replace(REPORT, incarnation=order.incarnation, order=order))
@@ -274,18 +276,18 @@ def own_stop_taken_back(order: Order) -> bool:
 
 
 def test_node_that_starts_removes_its_old_stopping_state() -> None:
-    assert own_stop_taken_back(Order(serial=0))
+    assert own_stop_taken_back(SentinelDesiredState(serial=0))
 
 
 def test_daemon_that_restarts_during_a_stop_keeps_the_stopping_state() -> None:
-    assert not own_stop_taken_back(Order(serial=7, incarnation="2.a", up=True))
+    assert not own_stop_taken_back(SentinelDesiredState(serial=7, incarnation="2.a", up=True))
 
 
 @pytest.mark.parametrize("life", ["2.a", "2.former"])
 def test_first_full_read_renews_the_lease_if_the_node_is_up_in_this_incarnation(life: str) -> None:
     """If the node is alone, its new daemon has no time for a second read before the lease expires."""
     loop = new_service()
-    order = Order(serial=4, incarnation="2.a", up=True, epoch=3, coordinator=2)
+    order = SentinelDesiredState(serial=4, incarnation="2.a", up=True, epoch=3, coordinator=2)
     loop.on_report(replace(REPORT, serial=4, lease_until=1.1, acting=True, order=order))
     written = {
         keys.COORDINATOR: CoordinatorRecord(node=2, epoch=3),
@@ -294,8 +296,8 @@ def test_first_full_read_renews_the_lease_if_the_node_is_up_in_this_incarnation(
     items = [KeyValue(key, encode(value), 10 + n, 10 + n) for n, (key, value) in enumerate(written.items())]
     loop.on_full_read(StorePosition(1, 30), items, sent_at=0.9)
     loop.step(1.0)
-    renewals = [output for output in loop.take_outputs() if isinstance(output, Renewal)]
-    assert renewals == ([Renewal("2.a", 3, 0.9)] if life == "2.a" else [])
+    renewals = [output for output in loop.take_outputs() if isinstance(output, RenewLease)]
+    assert renewals == ([RenewLease("2.a", 3, 0.9)] if life == "2.a" else [])
 
 
 def test_unit_that_is_added_to_a_running_group_starts_only_after_it_has_stopped_elsewhere() -> None:

@@ -10,7 +10,7 @@ from quorate.cli.commands.cluster.backup import backup, show_snapshot
 from quorate.cli.commands.cluster.create_cluster import create
 from quorate.cli.commands.cluster.force_quorum import start
 from quorate.cli.commands.cluster.restore import restore
-from quorate.cli.commands.maintenance import of_cluster
+from quorate.cli.commands.maintenance import cluster_maintenance
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
 from quorate.cli.quantities import QuantityType
@@ -45,7 +45,7 @@ def cluster() -> None:
     """Create, show, change, back up, stop and destroy the cluster."""
 
 
-cluster.add_command(of_cluster)
+cluster.add_command(cluster_maintenance)
 
 
 @cluster.command("set")

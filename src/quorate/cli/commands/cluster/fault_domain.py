@@ -85,7 +85,7 @@ def create(
 @_LOCATION
 @click.option("--from-file", is_flag=True, help="Replace all fault domains by those in FILE. `-`: standard input.")
 @modifying_command
-def change(session: Session, /, name: str, from_file: bool, **fields: str | None) -> None:
+def set_fault_domain(session: Session, /, name: str, from_file: bool, **fields: str | None) -> None:
     r"""Move or describe a fault domain, or replace all of them.
 
     FILE is the output of `quorate cluster fault-domain list --json`. Nodes that it does not name are then in no fault

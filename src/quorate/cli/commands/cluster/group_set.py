@@ -121,7 +121,7 @@ def create(session: Session, /, name: str, **settings: object) -> None:
 @click.argument("name", metavar="SET")
 @_set_options
 @modifying_command
-def change(session: Session, /, name: str, **settings: object) -> None:
+def set_group_set(session: Session, /, name: str, **settings: object) -> None:
     r"""Change a group set.
 
     Settings that you do not specify stay the same. Groups that run are not affected.

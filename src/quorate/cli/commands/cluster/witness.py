@@ -129,7 +129,7 @@ def serve(session: Session, etcd: str) -> None:
 
 @witness.command("list")
 @local_command
-def show(session: Session) -> None:
+def list_witnesses(session: Session) -> None:
     r"""List the clusters of this witness host, with their states.
 
     \b

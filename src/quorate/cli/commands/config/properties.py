@@ -53,7 +53,7 @@ def show(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
 @click.argument("words", nargs=-1, required=True, metavar="CLASS/NAME PROPERTY=VALUE... ...")
 @ignore_agent_option
 @modifying_command
-def set_several(session: Session, words: tuple[str, ...], ignore_agent: bool) -> None:
+def set_properties(session: Session, words: tuple[str, ...], ignore_agent: bool) -> None:
     r"""Change properties of several objects together.
 
     To name an object, write CLASS/NAME. Write the new values of its properties after it, as PROPERTY=VALUE. CLASS is

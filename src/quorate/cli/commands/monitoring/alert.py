@@ -160,7 +160,7 @@ def create(
 )
 @_receiver_options
 @modifying_command
-def change(
+def set_receiver(
     session: Session,
     name: str,
     mode: str | None,
@@ -236,7 +236,7 @@ def list_receivers(session: Session, name: str | None, history: bool) -> None:
 @alert.command("test")
 @click.argument("name", metavar="RECEIVER")
 @read_only_command
-def check(session: Session, name: str) -> None:
+def send_test_alert(session: Session, name: str) -> None:
     r"""Send a test alert.
 
     The node to which this command connects sends the alert. Run the command on every node, because each node may have

@@ -54,7 +54,7 @@ def show(session: Session, incident_id: str) -> None:
 @click.argument("incident_id", metavar="ID")
 @click.argument("text", metavar="TEXT")
 @modifying_command
-def note(session: Session, incident_id: str, text: str) -> None:
+def add_note(session: Session, incident_id: str, text: str) -> None:
     r"""Add a note to an incident.
 
     The note shows your name and the time. If the incident is deleted, the note is deleted, too.

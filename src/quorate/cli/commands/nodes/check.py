@@ -84,7 +84,7 @@ def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: AN
 )
 @_check_options
 @modifying_command
-def change(session: Session, /, name: str, targets: tuple[str, ...], **settings: Any) -> None:  # noqa: ANN401 - the same
+def set_check(session: Session, /, name: str, targets: tuple[str, ...], **settings: Any) -> None:  # noqa: ANN401 - the same
     r"""Change a check. New targets replace all previous ones.
 
     \b

@@ -227,7 +227,7 @@ def delete(session: Session, name: str) -> None:
 @fence.command("test")
 @click.argument("name", metavar="DEVICE")
 @read_only_command
-def check(session: Session, name: str) -> None:
+def try_fence_device(session: Session, name: str) -> None:
     r"""Test a fence device without fencing a node.
 
     The node that runs the test queries the state of the device and of every plug. The exit status is 1 if the test

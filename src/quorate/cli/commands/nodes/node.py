@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from quorate.cli.commands.failover_tests.what_if import show_failure_preview
-from quorate.cli.commands.maintenance import of_node
+from quorate.cli.commands.maintenance import node_maintenance
 from quorate.cli.commands.nodes.this_machine import cleanup, join, renew_certificate, run, state
 from quorate.cli.prompts import prompt
 from quorate.cli.property_commands import PropertyCommandGroup
@@ -32,7 +32,7 @@ def node() -> None:
     """Add, run, pause, drain, stop, restart and evict nodes."""
 
 
-for _command in (join, run, renew_certificate, state, cleanup, of_node):
+for _command in (join, run, renew_certificate, state, cleanup, node_maintenance):
     node.add_command(_command)
 
 

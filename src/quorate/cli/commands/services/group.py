@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.commands.maintenance import of_group
+from quorate.cli.commands.maintenance import group_maintenance
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties, parse_properties
 from quorate.cli.session import (
@@ -254,7 +254,7 @@ def depends_on(session: Session, name: str, expression: str) -> None:
     session.finish(session.change("PUT", "groups", name, "dependency", body=request), "changed")
 
 
-group.add_command(of_group)
+group.add_command(group_maintenance)
 
 
 @group.command()

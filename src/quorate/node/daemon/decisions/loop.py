@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
-from quorate.core.authority.messages import Order, Report
+from quorate.core.authority.messages import SentinelDesiredState, SentinelReport
 from quorate.core.authority.step_context import (
     CommitRequest,
     Outcome,
@@ -97,7 +97,7 @@ class DaemonStateMachine:
         self._replicas = self._group_owner.replicas
         self._own_lapses = LeaseExpiryTracker(node, self.view, received_packets)
         self._own_limits = SuspendLimitTracker(node, self.view)
-        self.sentinel_report: Report | None = None
+        self.sentinel_report: SentinelReport | None = None
         self.paths: tuple[PathState, ...] = ()
         """Every path to every other node, as the sentinel last reported."""
         self._claimed_twice: tuple[int, ...] = ()
@@ -109,7 +109,7 @@ class DaemonStateMachine:
         self._timeouts: dict[purposes.Purpose, int] = {}
         """For each purpose, how many of its last transactions timed out."""
         self._next_id = 0
-        self._order: Order | None = None
+        self._order: SentinelDesiredState | None = None
         self._was_coordinator = False
         self._takes_groups = False
         self._next_reset_at: float | None = None
@@ -120,7 +120,7 @@ class DaemonStateMachine:
 
     # ---------------------------------------------------------------- inputs
 
-    def on_report(self, report: Report) -> None:
+    def on_report(self, report: SentinelReport) -> None:
         """Record the report of the node's supervisor (the sentinel) on the lease and the peers' heartbeats."""
         if self._group_owner.lease_missed and report.lease_until > report.now:
             self._group_owner.lease_missed = False
@@ -370,7 +370,7 @@ class DaemonStateMachine:
             return True
         return self._due is not None and self._due <= now
 
-    def _has_nothing_to_do(self, report: Report, now: float) -> bool:
+    def _has_nothing_to_do(self, report: SentinelReport, now: float) -> bool:
         """Return True if the daemon is idle, so that `step` need not run in every heartbeat interval."""
         view, authority = self.view, self.view.authority
         return (
@@ -420,7 +420,7 @@ class DaemonStateMachine:
         if writes and purposes.RecordWatchdogResets() not in busy:
             self._send(CommitRequest(purposes.RecordWatchdogResets(), guards, writes))
 
-    def _write_own_status(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
+    def _write_own_status(self, report: SentinelReport, busy: frozenset[purposes.Purpose], now: float) -> None:
         """Write this node's status records, but only while it is a cluster member (design §4, rule 14)."""
         if not self.is_up:
             return
@@ -446,7 +446,7 @@ class DaemonStateMachine:
             if request is not None and request.purpose not in busy:
                 self._send(request)
 
-    def _has_turn_for_paths(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
+    def _has_turn_for_paths(self, report: SentinelReport, busy: frozenset[purposes.Purpose], now: float) -> bool:
         """Return True if this node may write its connectivity status now: it is due, and the lease is safe."""
         timings = self.membership.timings_in_use
         if now < self._suspected_at + timings.declaration_wait_s:
@@ -455,7 +455,7 @@ class DaemonStateMachine:
         is_lease_safe = purposes.RenewLease() not in busy and report.lease_until - now > timings.lease_s / 2
         return now >= self._paths_due_at and is_lease_safe
 
-    def _run(self, touched: set[str], now: float, report: Report, busy: frozenset[purposes.Purpose]) -> None:
+    def _run(self, touched: set[str], now: float, report: SentinelReport, busy: frozenset[purposes.Purpose]) -> None:
         incarnation = self.membership.incarnation
         up = self.membership.is_up(self.view.authority)
         lease_valid = now < report.lease_until and report.ended != incarnation

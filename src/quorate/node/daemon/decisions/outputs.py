@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.messages import Order, Renewal, SuspendLimits
+from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SuspendLimits
 from quorate.core.authority.step_context import Request, RuleLogEntry
 from quorate.core.group_run import Command
 from quorate.core.replication.adoption import MakeDataAuthoritative
@@ -83,8 +83,8 @@ class AssignmentDecided(LocalValue):
 
 
 Output = (
-    Order
-    | Renewal
+    SentinelDesiredState
+    | RenewLease
     | SuspendLimits
     | StoreRequest
     | HostCommand
