@@ -1,8 +1,8 @@
 """The JSON-lines protocol between a node's daemon and its sentinel, the supervisor that enforces the lease.
 
-The sentinel listens, and the daemon connects. The sentinel first sends a `SentinelReport`, so that a restarted daemon learns
-the current state (design §2). `core.authority.messages` defines further messages. The sentinel loads this module, so
-use only the standard library.
+The sentinel listens, and the daemon connects. The sentinel first sends a `SentinelReport`, so that a restarted daemon
+learns the current state (design §2). `core.authority.messages` defines further messages. The sentinel loads this
+module, so use only the standard library.
 """
 
 from __future__ import annotations
@@ -223,9 +223,33 @@ class ChannelProtocolError(Exception):
     """Raised if the peer violates the protocol. The connection must be closed."""
 
 
+_TAGS_OF_1_X: Final[dict[type, str]] = {
+    SentinelDesiredState: "Order",
+    SentinelReport: "Report",
+    RenewLease: "Renewal",
+    DaemonKeepalive: "Progress",
+    SetPeerAddresses: "Peers",
+    SetHeartbeatTimings: "Pace",
+    NetworkPathsReport: "Paths",
+    ReloadHeartbeatKeys: "HeartbeatKeys",
+    StopProcess: "EndProcess",
+    DumpState: "CopyState",
+    ReexecSentinel: "ReplaceProgram",
+    UpgradeStepResult: "StateCopied",
+    InjectFailure: "CarryOutDrill",
+    DaemonExiting: "ServiceEnds",
+    ProcessListReport: "Processes",
+}
+
+
+def message_tag(kind: type) -> str:
+    """Return the tag of a message class on the wire. Tags never change, because an upgrade connects two releases."""
+    return _TAGS_OF_1_X.get(kind, kind.__name__)
+
+
 def encode(message: ToSentinel | ToDaemon) -> bytes:
     """Return a message as one line of JSON."""
-    return json.dumps([type(message).__name__, message], default=_fields, separators=(",", ":")).encode() + b"\n"
+    return json.dumps([message_tag(type(message)), message], default=_fields, separators=(",", ":")).encode() + b"\n"
 
 
 class _Frozen(Protocol):

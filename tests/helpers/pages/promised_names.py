@@ -37,7 +37,7 @@ from quorate.resources import BUILT_IN_TYPES, find_manifest
 from quorate.schema.configuration import Configuration
 from quorate.sdk import application, author
 from quorate.wire.handles import Handle
-from quorate.wire.sentinel_channel import ToDaemon, ToSentinel
+from quorate.wire.sentinel_channel import ToDaemon, ToSentinel, message_tag
 
 LIST: Final = Path(__file__).parents[2] / "style/promised_names.json"
 BETWEEN_NODES: Final = re.compile(r"/v1/(join|keys|witness-\w+)")
@@ -140,10 +140,10 @@ def _encodings() -> Places:
                 if is_encoded and issubclass(kind, msgspec.Struct if package is wire else Value):
                     tag = kind.__struct_config__.tag
                     yield f"encoding {found.name}.{name}", (*kind.__struct_encode_fields__, *[f"tag={tag}"] * bool(tag))
-    # The sentinel encodes dataclasses, its messages with their class names.
+    # The sentinel encodes dataclasses, its messages with their tags.
     messages = (*get_args(ToSentinel | ToDaemon), Timings, InDoubtTransaction)
     for kind in (*messages, *get_args(Handle), SavedChildProcess, HeartbeatSocket, ShutdownState):
-        yield f"encoding of the sentinel's {kind.__name__}", [one.name for one in dataclasses.fields(kind)]
+        yield f"encoding of the sentinel's {message_tag(kind)}", [one.name for one in dataclasses.fields(kind)]
 
 
 def _python() -> Places:

@@ -1,8 +1,8 @@
 """Define the messages of the sentinel, the supervisor process that enforces a node's lease.
 
 A sentinel talks to its node's daemon and to the sentinels of other nodes. The daemon always sends the complete desired
-state (`SentinelDesiredState`), so the next message makes up for a lost or late one. Messages contain only plain values, to keep the
-sentinel small.
+state (`SentinelDesiredState`), so the next message makes up for a lost or late one. Messages contain only plain values,
+to keep the sentinel small.
 """
 
 from __future__ import annotations

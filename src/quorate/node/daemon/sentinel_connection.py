@@ -42,7 +42,10 @@ class SentinelConnection:
         self._writer.write(channel.encode(message))
 
     async def messages(self) -> AsyncIterator[tuple[channel.ToDaemon, bool]]:
-        """Yield (message, is_last_in_batch) for each message from the sentinel, until EOF. May raise ChannelProtocolError."""
+        """Yield (message, is_last_in_batch) for each message from the sentinel, until EOF.
+
+        May raise ChannelProtocolError.
+        """
         lines = channel.LineDecoder()
         while data := await self._reader.read(1 << 16):
             arrived = lines.feed(data)

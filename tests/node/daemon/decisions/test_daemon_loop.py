@@ -237,7 +237,8 @@ def test_restarted_daemon_keeps_the_last_order_until_it_has_read_the_store() -> 
     other = Peer(1, "1.a")
     previous = SentinelDesiredState(
         serial=7, incarnation="2.a", up=True, epoch=3, coordinator=2, acknowledge=(other,), required=(other,),
-        votes_block=True, watched=(other,), unsettled=(InDoubtTransaction("declaration", Peer(3, "3.a"), 3, "member/3", 9),),
+        votes_block=True, watched=(other,), unsettled=(InDoubtTransaction("declaration", Peer(3, "3.a"), 3, "member/3",
+            9),),
     )  # fmt: skip
     loop = new_service()
     sentinel = Lease(2, FAST_TIMINGS, now=0.0)

@@ -37,7 +37,7 @@ COMPARE_TIMEOUT_S = 120.0
 
 LAZY_SUBCOMMANDS = {
     "show": "config.properties:show",
-    "set": "config.properties:set_several",
+    "set": "config.properties:set_properties",
     "import": "config.importing:import_",
 }
 """The lazily loaded subcommands, each as `MODULE:FUNCTION`."""

@@ -17,7 +17,7 @@ LAZY_SUBCOMMANDS = {
     "depends-on": "services.dependency:depends_on",
     "dependencies": "services.dependency:dependencies",
     "type": "services.resource_type:resource_type",
-    "maintenance": "maintenance:of_resource",
+    "maintenance": "maintenance:resource_maintenance",
 }
 """The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
 
