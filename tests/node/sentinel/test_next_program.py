@@ -15,7 +15,7 @@ import os, selectors, sys
 from pathlib import Path
 from quorate.node.config.paths import FilePaths
 from quorate.node.sentinel.next_program import SentinelReexec
-from quorate.wire.sentinel_channel import ReplaceProgram
+from quorate.wire.sentinel_channel import ReexecSentinel
 
 os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(10))
 program = SentinelReexec(
@@ -26,7 +26,7 @@ program = SentinelReexec(
     lambda answer: print(answer.problem, flush=True),
     lambda: os._exit(0),
 )
-program.pending = ReplaceProgram(sys.argv[2], "request")
+program.pending = ReexecSentinel(sys.argv[2], "request")
 program.execute_pending()
 print("goes on with priority", os.sched_getparam(0).sched_priority)
 """

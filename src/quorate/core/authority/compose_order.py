@@ -1,4 +1,4 @@
-"""Build the `SentinelDesiredState` message, with which the daemon configures the sentinel (the process that enforces the lease).
+"""Build the `SentinelDesiredState` message, with which the daemon configures the sentinel.
 
 The message says which nodes the sentinel monitors, whose heartbeats it acknowledges, and whose acknowledgements it
 needs. The message can also demand that all resources of this node stop (design §4, rules 2 to 5, 8 and 11).

@@ -500,7 +500,7 @@ class SentinelLoop:
         )
 
     def report_now(self, now: float) -> None:
-        """Queue a status report for a newly connected daemon, including the last `SentinelDesiredState` that any daemon sent."""
+        """Queue a status report for a newly connected daemon, with the last desired state that any daemon sent."""
         self._report(now, with_order=True)
 
 
