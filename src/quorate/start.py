@@ -54,7 +54,10 @@ def main() -> None:
 
 
 def fetch_status_output(argv: list[str]) -> str:
-    """Fetch a status command's output from the daemon. Return "" or raise if the full CLI must run instead."""
+    """Fetch a status command's output from the daemon.
+
+    An empty result or any exception means that the full CLI must run the command.
+    """
     as_json = argv[-1:] == ["--json"]
     path = STATUS_COMMAND_PATHS.get(" ".join(argv[:-1] if as_json else argv))
     if path is None or any(map(os.environ.get, _OTHER_ENDPOINT)) or not sys.stdout:

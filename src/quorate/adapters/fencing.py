@@ -71,9 +71,9 @@ class FenceAgentRunner:
 
 
 def _quote(value: str) -> str:
-    """Quote a fence agent parameter that ends in whitespace or is enclosed in quotes, which agents would strip.
+    """Put quotes around a parameter value if a fence agent would strip its trailing whitespace or its own quotes.
 
-    Other values stay unquoted, because agents not written in Python would keep the quotes.
+    Other values stay unquoted, because agents that are not written in Python would keep the added quotes.
     """
     return f'"{value}"' if value != value.rstrip() or (value.startswith('"') and value.endswith('"')) else value
 

@@ -284,7 +284,7 @@ def _release_marker_path(number: int) -> Path:
 def fork_device_release(device: str, number: int) -> int:
     """Fork a child that stops all writes from this node to a block device, and return the child's pidfd.
 
-    Call this again after the child exits. Return -1 if an earlier child has succeeded. May raise OSError.
+    Return -1 without forking if the writes are already stopped. Call again after each child exits. May raise OSError.
     """
     mounts = mounts_of_device(device, number)
     # The marker is void if the file system was mounted again after it was written.
@@ -297,9 +297,9 @@ def fork_device_release(device: str, number: int) -> int:
 
 
 def fork_network_fs_release(source: str) -> int:
-    """Fork a child that kills the processes using a network file system and unmounts it. Return the child's pidfd.
+    """Fork a child that unmounts a network file system after killing the processes that use it. Return its pidfd.
 
-    Call this again after the child exits. Return -1 if the file system is no longer mounted. May raise OSError.
+    Return -1 without forking if nothing is mounted any more. Call again after each child exits. May raise OSError.
     """
     if is_released(source):
         return -1
@@ -338,7 +338,7 @@ def _identity(mount: Mount) -> tuple[int, int]:
 
 
 def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
-    """Shut down the file system, flush its device and exit. On success, create the release marker file."""
+    """In a forked child, stop all writes to the device and exit. A marker file tells the parent of success."""
     try:
         with contextlib.suppress(OSError):
             # This process can hang on unresponsive storage, so it must not hold its parent's sockets.

@@ -34,7 +34,7 @@ _DIRECTORY: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 class TreeTooLarge(Exception):
     """Raised if a directory tree exceeds a limit on its size, depth, file count or xattrs.
 
-    `size_bytes` is the tree's size if the tree exceeded the caller's `limit_bytes`, and 0 for all other limits.
+    `size_bytes` is the tree's total size if the size limit was exceeded. Otherwise it is 0.
     """
 
     def __init__(self, why: str, size_bytes: int = 0) -> None:
@@ -47,9 +47,9 @@ class TreeModifiedError(Exception):
 
 
 class _TreeEntry(LocalValue):
-    """A file, directory or symlink called `name`, whose parent directory has the descriptor `directory`.
+    """A file, directory or symlink found while walking a directory tree.
 
-    If the entry is itself a directory, `opened` is its descriptor.
+    `directory` is the parent's file descriptor. `opened` is the entry's own descriptor, for directories only.
     """
 
     path: str
@@ -234,9 +234,9 @@ def _stat_entry(directory: int, name: str) -> os.stat_result | None:
 
 
 def _remove(directory: int, name: str, depth: int = 0, *, devices: bool = False) -> None:
-    """Remove a file, or a directory recursively.
+    """Remove the entry `name` from `directory`, recursively.
 
-    Unless `devices` is True, keep devices, sockets and FIFOs, and the directories that contain them.
+    Devices, sockets and FIFOs are removed only if `devices` is True. Otherwise their directories remain too.
     """
     existing = _stat_entry(directory, name)
     if existing is None:
@@ -275,10 +275,10 @@ def _put_file(directory: int, name: str, entry: FileEntry) -> None:
 
 @contextlib.contextmanager
 def _private_directory(directory: int) -> Iterator[int]:
-    """Create a directory for staging new files inside `directory`. Only this process's user can access it.
+    """Create a temporary subdirectory with mode 0700 for staging new files, and yield its file descriptor.
 
-    This prevents a symlink attack: the owner of `directory` could otherwise move a new, still root-owned symlink to a
-    place where root follows it. May raise OSError, TreeModifiedError.
+    This prevents a symlink attack. Otherwise the owner of `directory` could move a new symlink, while root still owns
+    it, to a place where root would follow it. May raise OSError, TreeModifiedError.
     """
     name = f".quorate-{secrets.token_hex(6)}.partial"
     os.mkdir(name, 0o700, dir_fd=directory)

@@ -60,7 +60,7 @@ def signal_namespace_holders(source: str, number: int, signal_number: int) -> li
 
 
 def list_suspected_holders(source: str, number: int) -> list[str]:
-    """Describe each process that may keep the file system busy, and why. Processes that certainly do so come first."""
+    """Describe each process that may keep the file system busy, and why. List the confirmed ones first."""
     named = []
     for process, reason in sorted(_suspects(source, number).items(), key=lambda found: found[1] == REASON_FD_IN_SOCKET):
         with contextlib.suppress(OSError):  # the process has exited
@@ -69,10 +69,10 @@ def list_suspected_holders(source: str, number: int) -> list[str]:
 
 
 def kill_unprivileged_holders(source: str, number: int) -> list[str]:
-    """Kill non-root processes that have a file of the file system memory-mapped. Return their descriptions.
+    """Kill non-root processes that keep a file system busy without an open file. Return their descriptions.
 
-    If no process provably keeps the file system busy, kill regular users' processes that have an unread descriptor in a
-    Unix socket. System services are spared, because anybody can send them a descriptor.
+    Kill those that have memory-mapped one of its files. As a last resort, kill regular users' processes that have any
+    unread file descriptor in a Unix socket. System services are exempt, because anybody can send them a descriptor.
     """
     found, named = _suspects(source, number), list[str]()
     chosen = REASON_FD_IN_SOCKET if set(found.values()) == {REASON_FD_IN_SOCKET} else REASON_FILE_MAPPED

@@ -98,7 +98,7 @@ class CgroupV1:
         self._own = own
 
     def parent(self, controller: Controller) -> Path:
-        """Return this process's cgroup. Raises LimitsUnavailable unless it is delegated or a hierarchy's root."""
+        """Return this process's cgroup as the parent for new cgroups. Raises LimitsUnavailable if not delegated."""
         own = self._own.get(controller)
         if own is None:
             raise LimitsUnavailable(f"this kernel does not have the controller {controller}")
@@ -146,7 +146,7 @@ class ProgramCgroup:
 
     @property
     def procs_files(self) -> tuple[str, ...]:
-        """The `cgroup.procs` files to which a process writes 0 to join."""
+        """The `cgroup.procs` files of the program's cgroups. A process joins a cgroup by writing "0" to its file."""
         return tuple(str(directory / "cgroup.procs") for directory in dict.fromkeys(self._directories.values()))
 
     def limit_counts(self) -> LimitHitCounts:

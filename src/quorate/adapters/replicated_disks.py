@@ -1,7 +1,7 @@
 """Take down a DRBD device, even while writes are blocked by an unreachable peer (decision 0267).
 
-A blocked write prevents the unmount, so I/O must be resumed. DRBD could then acknowledge writes that the new primary
-never received. To prevent that, this module first kills all processes that use the device.
+The device cannot be unmounted until I/O is resumed. But resuming could acknowledge writes that the new primary never
+received. So this module first kills all processes that use the device.
 
 Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
@@ -48,7 +48,7 @@ def fork_drbd_takedown(minor: int) -> int:
 def take_down_drbd_device(minor: int) -> None:
     """Take a DRBD device down. May raise OSError.
 
-    If the device is in use, only kill the processes that use it and detach its disk. Call again after they exit.
+    If the device is in use, kill its users and detach the backing disk. The caller must retry once they have exited.
     """
     name, marks = drbd.resource_name(minor), drbd.marker_directory(minor)
     if (status := drbd.read_status(minor)) is None:

@@ -151,10 +151,10 @@ async def start_units(*units: str) -> None:
 
 
 async def stop_units(*units: str, timeout_s: float = JOB_TIMEOUT_S) -> None:
-    """Stop units one by one, and wait for each. May raise SystemdFailed.
+    """Stop units one by one, ignoring their dependencies, and wait for each. May raise SystemdFailed.
 
-    The job mode `ignore-dependencies` stops a unit immediately, even during a system shutdown. If a unit takes longer
-    than `timeout_s`, systemd continues to stop it, but the remaining units are skipped.
+    Ignoring dependencies lets a unit stop immediately, even during a system shutdown. If a stop takes longer than
+    `timeout_s`, the error is raised and the remaining units are not stopped.
     """
     for unit in units:
         await _systemctl("stop", "--job-mode=ignore-dependencies", "--", unit, timeout_s=timeout_s)

@@ -195,7 +195,7 @@ def _make_endpoint(
 
 
 def _text_width(context: EventContext, route: Route, request: Request) -> int | None:
-    """Return the terminal width from the Accept header, or None if the response is JSON. May raise Refused."""
+    """Return the line width that the Accept header requests for plain text, or None for JSON. May raise Refused."""
     text_width = None if route.changes else requested_text_width(request.headers.get("accept", ""))
     if text_width is not None:
         if route.runs_on_named_node:  # the request may be forwarded, and the other node responds with JSON
@@ -216,7 +216,7 @@ async def _respond_in_worker(
 
 
 def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
-    """Choose the worker process for a request. Slow jobs get separate workers, so they do not delay dry runs."""
+    """Choose the worker process for a request. Forecasts and configuration diffs are slow, so they have their own."""
     if route.path == FORECAST_PATH:
         return context.workers["forecast" if caller.role > Role.VIEWER else "viewer-forecast"]
     if route.path == CONFIG_COMPARE_PATH and caller.role is Role.ADMINISTRATOR:
@@ -250,7 +250,7 @@ async def _limit_joins(request: Request, route: Route, join_slots: asyncio.Semap
 
 
 async def _check_preview(route: Route, call: ApiCall[Any], request: Request) -> None:
-    """Repeat the dry run. Raise Refused if the hash of its result differs from the `if_preview` parameter."""
+    """Run the request as a dry run. Raise Refused unless the result matches the preview hash in `if_preview`."""
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
     except DryRunFinished as previewed:
@@ -291,9 +291,9 @@ def _node_querier(forwarder: Forwarder, caller: Caller) -> NodeQuerier:
 async def _forward_to_node(
     context: EventContext, forwarder: Forwarder, request: Request, route: Route, data: bytes, caller: Caller
 ) -> Response | None:
-    """Forward the request to the node in the URL and return its response, or None if that is this node.
+    """Forward the request to the node named in the URL, and return the response.
 
-    Raises Refused if the cluster has no such node.
+    Return None if the URL names the local node. Raises Refused if the cluster has no such node.
     """
     node = find_or_refuse(find_node, context.view, request.path_params["name"])
     if node.node == context.node:
@@ -387,8 +387,8 @@ def _sign_out_endpoint(sign_ins: SessionManager) -> Endpoint:
 class _EndpointWrapper:
     """An ASGI wrapper that identifies the caller, applies rate limits and turns exceptions into responses.
 
-    A web console request runs as the signed-in user. A request forwarded by another node runs as its original sender,
-    and is accepted only on routes that must run on a specific node.
+    A web console request runs as the signed-in user. A request that another node forwards runs as the original caller.
+    Forwarding is allowed only for routes that target a specific node.
     """
 
     def __init__(

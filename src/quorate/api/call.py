@@ -162,7 +162,7 @@ class ApiCall(LocalValue, Generic[InputT]):
     ) -> CommittedChange[ChangeResult] | None:
         """Return the change that is already committed under the idempotency key `change_id`, or None.
 
-        If the cluster database is unavailable, raise TemporarilyRefused, or Refused if the request is invalid anyway.
+        If etcd is unavailable, raise TemporarilyRefused. A dry run of `handler` comes first, and may raise Refused.
         """
         try:
             return await find_committed_change(self.context, change_id, self.author)
@@ -216,7 +216,7 @@ class ApiCall(LocalValue, Generic[InputT]):
 
 
 def _lazy_condition(until: ConditionFactory, done: ChangeResult) -> WaitCondition:
-    """Return a wait condition that is built lazily: the factory `until` is called when it is first checked."""
+    """Return a wait condition that calls `until` on its first check to build the real condition."""
     found: list[WaitCondition] = []
 
     def check(view: ClusterView) -> WaitOutcome:
@@ -257,9 +257,8 @@ def command_handler(
 ) -> Callable[[ApiCall[Any]], Awaitable[ChangeResponse]]:
     """Turn `command`, a function that builds a cluster database transaction, into an API handler.
 
-    `command` receives the cluster state, the URL's object name and the request body if present, and the
-    `ChangeContext`. Route-specific query parameters become boolean keyword arguments. `until` and `steady` are passed
-    to `ApiCall.run_change`.
+    `command` is called with the cluster state, any path parameters, any request body, and the `ChangeContext`. The
+    route's own query parameters become boolean keyword arguments. For `until` and `steady`, see `ApiCall.run_change`.
     """
 
     @functools.wraps(command)

@@ -108,7 +108,7 @@ class CancelOnDisconnect:
         self._allowed = asyncio.Event()
 
     def allow(self) -> None:
-        """Let a client disconnect cancel the request. Call this once the request will write nothing more."""
+        """Allow the request to be cancelled if its client disconnects. Call this after the request's last write."""
         self._allowed.set()
 
     async def run(self, work: Coroutine[Any, Any, T]) -> T:

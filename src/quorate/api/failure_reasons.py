@@ -66,7 +66,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
 
 
 def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]:
-    """Return the reasons why the group affected by a change is not ready yet, as a tuple of at most one warning."""
+    """Explain why the group that a change affects is not ready yet. Return one warning, or an empty tuple."""
     view = context.view
     group = _group_of(view, done)
     if group not in view.groups or not should_group_be_online(view.intent(group)):
@@ -95,7 +95,7 @@ def _group_of(view: ClusterView, done: ChangeResult) -> str:
 
 
 def _is_running(view: ClusterView, group: str) -> bool:
-    """Return True if the group has a replicated resource, should be online, and is online. Standbys are ignored."""
+    """Return True if this is a replicated group whose primary is online, as requested."""
     spec = replicated_resource(view, group)
     is_wanted = spec is not None and should_be_online(spec, view.intent(group))
     return is_wanted and is_in_desired_state(view, group)

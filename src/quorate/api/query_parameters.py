@@ -101,7 +101,7 @@ QUERY_PARAMETERS: Final = {
 def check_query(given: Mapping[str, str], known: Collection[str]) -> None:
     """Raise Refused if a query parameter is unknown to the route, or its value is malformed.
 
-    All values are checked up front, because a handler may not read all of them. A dry run ignores `wait_s`.
+    All values are checked here, because a handler may not read all of them.
     """
     problems = build_capped_problems(
         [name for name in given if name not in known], lambda name: unknown_value_error("parameter", name, known, name)

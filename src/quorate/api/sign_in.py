@@ -3,8 +3,8 @@
 The console process has no permissions of its own: it forwards the browser's session token to the daemon. So a bug in
 the console grants only the permissions of a signed-in user.
 
-Sign-in attempts are written to the log instead of the change history, which they could flood. Log lines are
-rate-limited per user name, so attempts under one name cannot suppress the lines about another.
+Sign-in attempts go to the log, because they could flood the change history. The log's rate limit is per user name, so
+an attacker cannot hide attempts on one account by flooding another.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ API_ROUTES_BY_METAVAR: Final = {
 class ObjectNameType(click.types.StringParamType):
     """A click parameter type that completes object names in the shell.
 
-    The names come from the API route `path`. By default, the command's `kind` argument selects the route.
+    The names come from the API route `path`. If `path` is empty, the command's `kind` argument selects the route.
     """
 
     def __init__(self, path: str = "") -> None:

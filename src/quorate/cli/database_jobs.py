@@ -45,7 +45,7 @@ def run_job(session: Session, node: str, request: DatabaseJobRequest) -> Databas
 def archive_current_wal(session: Session, group: str, *, is_needed: bool) -> DatabaseJobStatus:
     """Make the PostgreSQL primary archive its current WAL, so that a restore gets all commits.
 
-    Raise Refused if backups are not configured, or if `is_needed` is True and a running primary fails to archive.
+    Raise Refused if backups are not configured. With `is_needed`, also raise it if a running primary fails to archive.
     """
     found = session.fetch(GroupView, "groups", group)
     try:
@@ -78,7 +78,7 @@ def require_node_can_be_primary(session: Session, group: str, node: str) -> None
 
 
 def authoritative_data_commands(group: str, node: str, directory: str, done: int = 0) -> str:
-    """Return the CLI commands that switch a database to the data in `directory`. Skip `done` commands."""
+    """Return the CLI commands that switch a database to the data in `directory`. Omit the first `done` commands."""
     steps = (
         ("group", "stop", group, "--wait"),
         ("replica", "adopt", group, "--node", node, "--directory", directory),

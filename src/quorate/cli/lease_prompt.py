@@ -14,9 +14,9 @@ from quorate.schema.objects import ClusterStatus
 
 
 def prompt_for_lease(session: Session, changed: ChangeResponse) -> ChangeResponse:
-    """Prompt an interactive user for a lease duration if the API response warns that none is set.
+    """Prompt an interactive user for a lease duration if the API response `changed` warns that none is set.
 
-    Return the response `changed`, without that warning if the user has now set a duration.
+    Return `changed`. If the user has chosen a duration, the warning is removed.
     """
     others = tuple(one for one in changed.warnings if one.code != "lease_not_chosen")
     if others == changed.warnings or session.as_json or session.preview:

@@ -25,7 +25,7 @@ _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 def parse_properties(option: str, given: Iterable[str], find: PropertyLookup) -> dict[str, PropertyValue]:
     """Parse `NAME=VALUE` arguments into typed property values. `find` looks up a property's definition.
 
-    `NAME=` yields None, which restores the default. Raise Refused for a secret, since all users can read command lines.
+    `NAME=` yields None, which means the default. Raise Refused for secret properties, as command lines are public.
     """
     texts = parse_pairs(option, given)
     known = {name: find(override_property_name(name)) for name in texts}

@@ -135,7 +135,7 @@ def _state(found: ReplicationView, node: str) -> str:
 
 
 async def _with_progress(request: Callable[[], ChangeResponse], own: Session, group: str, node: str) -> ChangeResponse:
-    """Run the blocking `request` in a thread, and print the replica's progress. `own` is used for polling."""
+    """Run `request` in a thread. Meanwhile, poll the replica over the session `own` and print progress."""
     waiting, said = start_thread(request, daemon=True), "in sync"  # Ctrl-C must not wait for this thread
     with contextlib.closing(own):
         while not (await asyncio.wait({waiting}, timeout=PROGRESS_PRINT_INTERVAL_S))[0]:

@@ -148,7 +148,7 @@ def _aborted_error(node: str, why: str, began_s: float) -> Refused:
 
 
 def _try(condition: Callable[[], bool]) -> bool:
-    """Return `condition()`, or False if its API request fails, as it can while a node restarts."""
+    """Return the result of `condition()`, or False if an API request in it fails."""
     try:
         return condition()
     except CallFailed:

@@ -98,9 +98,9 @@ class Session:
         ).response
 
     def mark_read_only(self, condition: str, *names: str) -> None:
-        """Mark this invocation as read-only, for a command that can also change the cluster.
+        """Declare that this invocation changes nothing, although the same command can with other arguments.
 
-        Raise Refused if the user gave an option for changes, such as --wait, or an option in `names`.
+        Raise Refused if the user gave --wait, --timeout, --dry-run, --reason, or an option listed in `names`.
         """
         refuse_options(condition, "preview", "reason", "wait", "timeout_s", *names)
         self.warns_if_outdated = True
@@ -121,7 +121,7 @@ class Session:
     def finish(self, changed: ChangeResponse, done: str, begun: str = "", *, failed: str = "failed") -> NoReturn:
         """Print the outcome of a change, and exit with the matching status.
 
-        The message is `done` if the change is complete, `begun` if it was only accepted, and `failed` if it failed.
+        `done`, `begun` and `failed` are the messages for a completed, a merely accepted and a failed change.
         """
         if self.as_json:
             self.print_json(changed)

@@ -91,7 +91,7 @@ class _RetryState(MutableState):
             self.failure = failure
 
     def reset(self) -> None:
-        """Allow all nodes to be tried again. Raise the recorded failure if the retry period is over."""
+        """Begin another round of retries over all nodes. If the retry period is over, raise the recorded error."""
         if self.failure is not None and time.monotonic() >= self.end_s:
             raise self.failure
         self.lost.clear()
@@ -295,7 +295,7 @@ class Connection:
         return failure
 
     async def _update_endpoints(self, endpoint: Endpoint, me: WhoAmI, link: NodeTransport) -> None:
-        """Remember the current addresses of all nodes, and try this node first from now on."""
+        """Update the saved node addresses from the response `me`, and make `endpoint` the first one to try."""
 
         async def post(path: str, body: Value) -> bytes:
             try:
@@ -332,9 +332,9 @@ class Connection:
 
 
 def _who_am_i(response: Response, endpoint: Endpoint) -> WhoAmI:
-    """Decode a node's response to `GET /v1/me`.
+    """Decode a node's response to `GET /v1/me`, which identifies the user.
 
-    For an error response, return an empty identity: the caller's next request will fail with the actual reason.
+    If the response is invalid, return an empty identity instead of raising. The next request will report the error.
     """
     try:
         return decode(response.content, WhoAmI, "response")

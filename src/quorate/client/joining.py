@@ -56,8 +56,8 @@ class _OutsideValidityPeriod(OSError):
 def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -> V:
     """Send the request to the first responding node among those listed in the join token.
 
-    Fail first if any listed node has a CA that does not match the token. The CA may have been rotated after an
-    eviction, and an evicted node with the old CA must not learn the token's secret.
+    Nothing is sent if any listed node's CA differs from the token's. The CA may have been rotated after an eviction,
+    and the evicted node must not learn the token's secret.
     """
     with ThreadPoolExecutor(len(token.endpoints) or 1) as threads:
         found = list(threads.map(partial(_find_ca, token.fingerprint), token.endpoints))

@@ -92,7 +92,7 @@ def _undrainable_group_problems(view: ClusterView, drill: Drill, decision_time: 
 
 
 def _not_ready_reason(view: ClusterView, node: int, wall_s: float, drilled: int = 0) -> str | None:
-    """Return why `node` is not ready for a drill, or None. `drilled` is the node under test."""
+    """Return why the health of `node` rules out a drill, or None. Ignore suspicions raised by the node `drilled`."""
     obstacle = node_obstacle(view, node, wall_s)
     if obstacle is not None:
         return format_reason(view, obstacle)
@@ -137,7 +137,7 @@ class DrillOutcome(LocalValue):
 def drill_outcome(
     view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption], wall_s: float
 ) -> DrillOutcome | None:
-    """Return the outcome of a drill, or None while it runs. `ended` are the group outages that are over."""
+    """Return the outcome of a drill, or None while it runs. `ended` lists the finished outages of groups."""
     if drill.stop:
         return DrillOutcome("interrupted", "somebody stopped it")
     for node in sorted(view.nodes.keys() - {drill.node}):

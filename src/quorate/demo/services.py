@@ -304,7 +304,7 @@ class ServicesDemo(Demo):
         return outages.read_probes(self._record(service))
 
     def _has_recovered(self, service: DemoService, began_s: float) -> bool:
-        """Return True if the service was probed often enough since `began_s`, and the last five probes succeeded."""
+        """Return True if the service has had over 20 probes since `began_s`, and the last five succeeded."""
         probes = outages.probes_between(self._probes(service), began_s * 1000, boot_time_s() * 1000)
         return len(probes) > 20 and all(probe.ok for probe in probes[-5:])
 

@@ -97,7 +97,7 @@ def read_status(minor: int) -> DrbdStatus | None:
 
 
 def is_stopped(minor: int) -> bool:
-    """Return True if a DRBD device is down, or has no working disk, no peer and no suspended I/O."""
+    """Return True if a DRBD device is down, or is StandAlone and diskless with its I/O not suspended."""
     status = read_status(minor)
     if status is None:
         return True
@@ -109,7 +109,7 @@ def is_stopped(minor: int) -> bool:
 
 
 def is_stuck_on_failed_disk(minor: int, status: DrbdStatus) -> bool:
-    """Return True if a DRBD backing disk is marked as failed, and stays attached only because I/O hangs on it.
+    """Return True if a DRBD backing disk has failed, and stays attached only because I/O requests hang.
 
     The hanging requests are harmless: they can change only this disk, whose data is never used again.
     """

@@ -80,7 +80,7 @@ class ExecutedFileFinder:
             yield from inner.follow_interpreter(arguments[1:], program.name)
 
     def follow_wrapper(self, arguments: Sequence[str], name: str = "") -> Iterator[Path]:
-        """Yield the files that the wrapper `name`, such as `env`, executes. An empty `name` means a shell."""
+        """Yield the files that a wrapper such as `env` executes. Omit `name` for a plain shell command."""
         search, awaits_lock_file = self, name == "flock"
         for at, (before, word) in enumerate(itertools.pairwise(("", *arguments))):
             if (name, before) in {("env", "-S"), ("flock", "-c")}:
@@ -101,7 +101,7 @@ class ExecutedFileFinder:
     def follow_name(self, name: str, arguments: Sequence[str]) -> Iterator[Path]:
         """Look up a program in PATH, and yield the files that it executes.
 
-        Also yield the paths outside /usr at which a new file would shadow the program in PATH.
+        Also yield the missing paths earlier in PATH, because a file there would run instead. Paths in /usr are exempt.
         """
         for directory in ("",) if "/" in name else self.search_path.split(":"):
             if _EXPANDED.search(directory + name):
@@ -114,7 +114,7 @@ class ExecutedFileFinder:
                 yield program
 
     def follow_interpreter(self, arguments: Sequence[str], name: str) -> Iterator[Path]:
-        """Yield the script that an interpreter is given, or the files that the command of `sh -c` executes."""
+        """Yield the script file in an interpreter's arguments. For `sh -c`, yield the command's files."""
         is_shell = SHELL_PATTERN.fullmatch(name)
         with_value = r"-[a-z]*[oO]" if is_shell else r"-[WX]" if name.startswith("py") else ""
         for before, word in itertools.pairwise(("", *arguments)):

@@ -23,7 +23,7 @@ _WORD_BYTES: Final = 4
 
 
 def listening_sockets(port: int) -> dict[str, Address]:
-    """Return the address of each socket that listens on a port, by its name in /proc/PID/fd."""
+    """Map each socket that listens on a TCP port to its IP address. Keys look like `socket:[INODE]`."""
     found = {}
     for table in ("tcp", "tcp6"):
         with contextlib.suppress(FileNotFoundError), Path(f"/proc/net/{table}").open() as lines:  # no IPv6

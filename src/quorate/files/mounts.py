@@ -102,9 +102,9 @@ def is_mounted_anywhere(source: str, processes: Path = Path("/proc")) -> bool:
 
 
 def _view_of(process: Path) -> tuple[int, str, str] | None:
-    """Return a key that is equal only for processes that see the same mounts, or None if access is denied.
+    """Return a value that identifies which mounts a process sees, or None if access to the process is denied.
 
-    The root's path is not enough: kernel threads also have the root "/", but on another mount.
+    The value combines the process's mount namespace with the mount ID and path of its root directory.
     """
     try:
         root = os.open(process / "root", os.O_PATH | os.O_CLOEXEC)  # O_PATH does not contact a file server

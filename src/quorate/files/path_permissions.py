@@ -34,17 +34,17 @@ def unsafe_symlink_problem(path: str) -> str:
 
 
 def replaceable_path_problem(path: str) -> str:
-    """Describe who besides root can replace a path through one of its parent directories, or return "" if nobody."""
+    """Return an error message if a non-root user can replace `path` by changing a parent directory, or else ""."""
     return _problem(path, with_content=False)
 
 
 def writable_file_problem(path: str) -> str:
-    """Describe who besides root can modify or replace a file, or return "" if nobody can."""
+    """Return an error message if a non-root user can modify or replace the file, or else ""."""
     return _problem(path, with_content=True)
 
 
 def writable_code_problem(arguments: Sequence[str], working_directory: str = "/", search_path: str = "") -> str:
-    """Describe who besides root can modify the code that a command runs, or return "" if nobody can.
+    """Return an error message if a non-root user can modify the code that a command runs, or else "".
 
     `arguments[0]` is the program's path. Interpreters, scripts and wrapped programs count as code, too. `search_path`
     overrides the default PATH.
@@ -56,10 +56,10 @@ def writable_code_problem(arguments: Sequence[str], working_directory: str = "/"
 def writable_argument_problem(
     arguments: Sequence[str], environment: Iterable[str], working_directory: str = "/"
 ) -> str:
-    """Describe who besides root can modify an existing path that a command mentions, or return "" if nobody can.
+    """Return a warning if a non-root user can modify a file or directory that a command mentions, or else "".
 
-    All words of the arguments, the shebang line and the `environment` values (NAME=value) are tried as paths. Treat the
-    result as a warning only, because the program may just write to the file and not load it.
+    Paths are searched for in the arguments, the shebang line and the NAME=value entries of `environment`. The result is
+    only a warning, because the program may never load code from such a file.
     """
     directory = Path(working_directory)
     texts = (*arguments[1:], *read_shebang(directory / arguments[0]), *(one.partition("=")[2] for one in environment))

@@ -37,7 +37,7 @@ UNSAFE_PATH_HINT: Final = "let only root change it, or use another path"
 
 
 def path_checks(definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]) -> Iterator[NodeCheck]:
-    """Yield a check that root can safely use each path in a resource's properties. `values` must include defaults."""
+    """Check that root can safely use the paths in a resource's properties, and yield the results."""
     for definition in definitions:
         paths = _paths(definition, values)
         if paths and (problems := _problems(definition, paths, values)) is not None:
@@ -53,7 +53,7 @@ async def unsafe_path_error(
     uses: frozenset[PathUse],
     disk: DiskExecutor,
 ) -> str:
-    """Return an error message if a property's path is unsafe for root, else "". Check only the given `uses`."""
+    """Check the path properties of the kinds in `uses`. Return why one is unsafe for root, or ""."""
     chosen = [one for one in definitions if one.path_use in uses and values.get(one.name)]
     if not chosen:
         return ""
@@ -67,7 +67,7 @@ async def unsafe_path_error(
 def _problems(
     definition: PropertyDefinition, paths: list[str], values: Mapping[str, PropertyValue]
 ) -> Iterable[str] | None:
-    """Return a problem text for each path, "" if it is safe. Return None if root does not use these paths."""
+    """For each path, return why root cannot safely use it, or "". Return None if no check applies."""
     match definition.path_use:
         case None | PathUse.NOT_ON_NODE:
             return None

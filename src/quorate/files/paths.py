@@ -35,7 +35,7 @@ _KINDS: Final = {
 
 
 class UnsafePath(OSError):
-    """Raised if another user controls where a path leads, or it is not a regular file."""
+    """Raised if an unprivileged user could redirect a path, or if the path is not a regular file."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,8 +59,8 @@ def locate_file(
 ) -> Iterator[FileLocation]:
     """Resolve an absolute path to an open directory and a name, valid within the `with` block.
 
-    With `follow`, a safe symlink in the last component is followed; otherwise the result is the symlink itself. With
-    `only_guarded`, reject a path in which others can replace any component. May raise OSError and UnsafePath.
+    With `follow`, a safe symlink in the last component is followed. With `only_guarded`, the path is rejected if a
+    non-root user can replace any component. May raise OSError and UnsafePath.
     """
     walk = _Walk(path, only_guarded=only_guarded)
     try:

@@ -84,9 +84,9 @@ def processes_of_users(users: Collection[int]) -> Iterator[tuple[int, int, int]]
 
 
 def is_managed(process: Process, sentinel: int) -> bool | None:
-    """Return True if the process is in a resource's cgroup, or descends from the PID `sentinel`.
+    """Return True if Quorate started the process: it is in a resource's cgroup, or descends from `sentinel`.
 
-    Either means that Quorate started it. Return None if the process or one of its ancestors has just exited.
+    `sentinel` is the PID of the node's supervisor. Return None if the process or an ancestor has just exited.
     """
     try:
         own, group = (PurePosixPath(cgroup_of(pid)) for pid in (sentinel, process.pid))

@@ -149,10 +149,10 @@ def forbid_start(unit: str) -> None:
 
 
 def kill_unit_and_forbid_start(unit: str, cgroup: str) -> int:
-    """Prevent a systemd unit from starting, and kill its processes until its cgroup is gone. May raise OSError.
+    """Prevent a systemd unit from starting, and kill its processes. May raise OSError.
 
-    Return a pidfd that becomes readable once the cgroup is gone, or -1 if it does not exist. One kill is not enough,
-    because systemd can run more commands afterwards (ExecStopPost=).
+    A helper process repeats the kill until the cgroup is gone, because systemd can run more commands (ExecStopPost=).
+    Return the helper's pidfd, or -1 if the cgroup is already gone.
     """
     forbid_start(unit)
     directory = cgroup_directory(cgroup)

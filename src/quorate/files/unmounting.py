@@ -40,9 +40,9 @@ def with_submounts(mounts: Sequence[Mount]) -> list[Mount]:
 
 
 def unmount_all(mounts: Sequence[Mount], *, force: bool = False) -> list[str]:
-    """Unmount these mounts and their submounts. Return a message for each one that remains. May raise OSError.
+    """Unmount these mounts and their submounts. Return an error message for each failure. May raise OSError.
 
-    With `force`, the kernel does not wait for the server of a network file system among `mounts`.
+    With `force`, `mounts` are unmounted with MNT_FORCE, so that an unreachable file server cannot block the call.
     """
     tree, problems = with_submounts(mounts), list[str]()
     _make_private(tree)
@@ -58,9 +58,9 @@ def unmount_all(mounts: Sequence[Mount], *, force: bool = False) -> list[str]:
 
 
 def _make_private(tree: Sequence[Mount]) -> None:
-    """Make shared mounts private, so that unmounts do not propagate outside the tree. May raise OSError.
+    """Make the shared mounts in `tree` private, so that unmounting them affects no other mount. May raise OSError.
 
-    After `mount --rbind /dev /srv/data/dev`, the kernel would unmount /dev/pts together with /srv/data/dev/pts.
+    Otherwise, after `mount --rbind /dev /srv/dev`, unmounting /srv/dev/pts would also unmount /dev/pts.
     """
     numbers, parents = {mount.mount_id for mount in tree}, {mount.parent for mount in tree}
     outside = {mount.peer_group for mount in all_mounts() if mount.mount_id not in numbers}

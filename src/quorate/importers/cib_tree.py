@@ -44,7 +44,7 @@ class CibElement(BaseSourceItem):
         return self._attributes.get(name, default)
 
     def allow(self, name: str, *values: str) -> None:
-        """Mark an XML attribute as handled if it has one of `values`. Otherwise the import report lists it."""
+        """Mark the XML attribute `name` as handled if its value is in `values`, so that the import report omits it."""
         if self._attributes.get(name) in values:
             self._read.add(name)
 
@@ -96,7 +96,7 @@ def _shown(name: str, value: str) -> str:
 
 
 class _Unsafe(Exception):
-    """Raised for XML that no CIB contains."""
+    """Raised if the XML contains a DTD or an entity, or is nested too deeply."""
 
 
 def parse_cib(data: bytes) -> CibElement:

@@ -31,10 +31,10 @@ NvPairs = dict[str, NvPair]
 
 
 def read_nvpairs(report: ImportReport, tag: str, *holders: CibElement) -> NvPairs:
-    """Return the nvpairs by name, from the `tag` children of the CIB elements `holders`.
+    """Return the nvpairs by name from the attribute sets of `holders`. `tag` is, e.g., `meta_attributes`.
 
-    `tag` is, for example, `meta_attributes`. Sets with a rule are skipped, with a warning in `report`. For a duplicate
-    name, the first element in `holders` wins, and within that element the set with the highest score.
+    If a name occurs twice, earlier `holders` take precedence. Within one holder, sets with a higher score take
+    precedence. Sets that contain a rule are skipped, with a warning in `report`.
     """
     found: NvPairs = {}
     for holder in holders:

@@ -168,7 +168,7 @@ def _failback_settings(report: ImportReport, instance: Statement, name: str) -> 
 def _add_sync_group(
     drafts: DraftConfiguration, sync: Statement, groups: dict[str, str], tracking: CheckBuilder
 ) -> None:
-    """Merge the groups of all instances in a sync group. `groups` maps instance names to group names."""
+    """Merge the Quorate groups of a vrrp_sync_group's instances. `groups` maps instance names to group names."""
     report, members = drafts.report, list[str]()
     for entry in sync.entries("group"):
         entry.accept()

@@ -27,7 +27,7 @@ class CheckBuilder:
     """Converts keepalived's track_script and track_interface entries into node checks, without duplicates."""
 
     def __init__(self, drafts: DraftConfiguration, scripts: dict[str, Statement], user: str) -> None:
-        """Create the builder from the vrrp_script blocks by name, and the default user that runs the scripts."""
+        """`scripts` holds the vrrp_script blocks by name. `user` is the default user that runs the scripts."""
         self._drafts, self._scripts, self._user = drafts, scripts, user
         self._names: dict[str, str] = {}
 
@@ -66,7 +66,7 @@ class CheckBuilder:
 
 
 def _is_usable(report: ImportReport, entry: Statement, weight: Statement | None) -> bool:
-    """Return False if a tracking entry uses `reverse`, which is unsupported. Warn if it has a weight."""
+    """Return True if a keepalived track entry can be imported: it does not use `reverse`. Warn about weights."""
     if "reverse" in (*entry.arguments, *(weight.arguments if weight else ())):
         report.mark_skipped(entry)
         return False

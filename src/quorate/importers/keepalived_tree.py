@@ -75,7 +75,7 @@ class Statement(BaseSourceItem):
         return self.children
 
     def unread_details(self) -> list[str]:
-        """Return the arguments that the importer has not handled, joined into one list item, or []."""
+        """Return a list with one string that joins all arguments not yet imported, or [] if there are none."""
         rest = [word for place, word in enumerate(self.arguments) if place not in self._taken]
         return [_join_without_secrets(rest)] if rest else []
 

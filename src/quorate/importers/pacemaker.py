@@ -137,7 +137,7 @@ class _ResourceReader:
             self._report.mark_skipped(element, why)
 
     def _instances(self, clone: CibElement, primitives: list[Primitive]) -> int | str:
-        """Return a clone's instance count or "all". Return 0 if it is promotable, unique or otherwise unsupported."""
+        """Return a Pacemaker clone's instance count or "all". Return 0 if it cannot become a cloned group."""
         meta, scratch = read_nvpairs(self._report, "meta_attributes", clone), ImportReport(clone)
         values = {name: pair.value for name, pair in meta.items()}
         if any(name in meta and meta[name].as_bool is not False for name in ("promotable", "globally-unique")):
@@ -253,9 +253,9 @@ def _convert_alerts(report: ImportReport, section: CibElement) -> dict[str, Aler
 
 
 def _make_cloud_addresses_routed(drafts: DraftConfiguration) -> None:
-    """Switch the virtual IPs of groups with a cloud resource from ARP to routed mode.
+    """Switch virtual IPs from ARP to routed mode in each group that has a cloud address or a probe port.
 
-    Also add a virtual IP resource for each cloud address that has none, so that the address is configured on the node.
+    If a cloud address has no matching virtual IP resource, add one, so that the node also configures the address.
     """
     for name, group in drafts.groups.items():
         members = {member: drafts.resources[member] for member in group.members}
@@ -275,10 +275,10 @@ def _make_cloud_addresses_routed(drafts: DraftConfiguration) -> None:
 
 
 def _complete_drbd_resources(drafts: DraftConfiguration, disks: Mapping[str, str], nodes: list[str]) -> None:
-    """Set the minor number and nodes of imported DRBD resources. `disks` maps resource names to DRBD names.
+    """Set the minor number and the possible owners of each imported DRBD resource.
 
-    The CIB has no minor numbers, so they are taken from the /dev/drbdN paths that other resources use. Paths under
-    /dev/drbd/by-res are rewritten to /dev/drbdN, because Quorate does not use drbdadm's resource names.
+    `disks` maps Quorate's resource names to those in drbd.conf. The CIB has no minor numbers, so they are inferred from
+    the /dev/drbdN paths in the same group. Paths under /dev/drbd/by-res are rewritten to /dev/drbdN.
     """
     used = {int(number) for one in drafts.resources.values() for number in _numbers(one.properties)}
     free = (number for number in itertools.count() if number not in used)

@@ -101,9 +101,9 @@ def import_fencing_requirement(
     devices: dict[str, FenceDeviceEntry],
     nodes: list[str],
 ) -> None:
-    """Make groups wait for fencing before a failover if the CIB has STONITH enabled.
+    """If the CIB enables STONITH, configure the imported groups to wait for fencing before a failover.
 
-    Warn if a node has no fence device, or if STONITH is off although a resource needs fencing in Quorate.
+    Warn about nodes without a fence device. If STONITH is disabled, warn if an imported resource needs fencing.
     """
     report, option = drafts.report, options.get("fencing-enabled") or options.get("stonith-enabled")
     part = option.part if option is not None and option.as_bool is not None else cib.first("crm_config")

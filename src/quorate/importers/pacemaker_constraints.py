@@ -26,7 +26,7 @@ class ConvertedResource(LocalValue):
     """True if an instance waits only for other clones' instances on its own node."""
 
     def is_online_as(self, role: str) -> bool:
-        """Return True if this Pacemaker role is equivalent to *online* in Quorate."""
+        """Return True if a Pacemaker resource in this role corresponds to an online resource in Quorate."""
         return role in PRIMARY_ROLES if self.replicated else role in {"", "Started"}
 
     def direction(self, action: str) -> str:
@@ -107,9 +107,9 @@ def add_colocations(drafts: DraftConfiguration, members: ConvertedResources, sec
 def _read_colocation(
     drafts: DraftConfiguration, members: ConvertedResources, constraint: CibElement
 ) -> tuple[int, list[str]] | None:
-    """Return a colocation's score and resources, or None if the caller has nothing left to import.
+    """Parse a Pacemaker colocation constraint, and return its score and resources.
 
-    Unsupported colocations are reported, and colocations with a clone are imported directly.
+    Return None if the constraint is already dealt with: reported as unsupported, or imported as a clone dependency.
     """
     sets = constraint.all("resource_set")
     roles = [(own, one.take("role")) for one in sets for own in _ids(one)] or [
@@ -147,7 +147,7 @@ def _read_colocation(
 
 
 def _need_instance(drafts: DraftConfiguration, constraint: CibElement, first: str, then: str) -> None:
-    """Make the group of resource `then` run only next to a working instance of resource `first`."""
+    """Restrict the group of resource `then` to nodes with a healthy instance of the cloned resource `first`."""
     group, other = drafts.group_of(then), drafts.group_of(first)
     if drafts.waits_for(other, group):
         drafts.report.mark_changed(constraint, warning("import_cycle", name=constraint.title, first=first, then=then))
@@ -252,5 +252,5 @@ def _ids(resource_set: CibElement) -> list[str]:
 
 
 def _is_set(element: CibElement, option: str) -> bool | None:
-    """Return a boolean option that defaults to true, or None if its value is invalid."""
+    """Parse a boolean attribute of a CIB element. Return True if it is absent, and None if it is invalid."""
     return parse_bool(element.take(option, "true"))

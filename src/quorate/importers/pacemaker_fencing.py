@@ -53,7 +53,7 @@ class CibFenceDevice(MutableState):
 def convert_fence_devices(
     report: ImportReport, primitives: list[Primitive], topology: CibElement, options: NvPairs, nodes: list[str]
 ) -> tuple[dict[str, FenceDeviceEntry], dict[str, set[str]]]:
-    """Convert stonith primitives. Return the fence devices by name, and each primitive's target nodes by ID."""
+    """Convert STONITH primitives. Return (fence devices by name, fenceable nodes by primitive ID)."""
     devices = {one.id: device for one in primitives if (device := _convert_device(report, one, options, nodes))}
     _add_alternatives(devices.values(), _add_levels(report, devices, topology, nodes))
     found, names = {}, NameAllocator()
@@ -110,7 +110,7 @@ def is_fencing_enabled(options: NvPairs) -> bool:
 
 
 def _plugs(report: ImportReport, primitive: Primitive, given: NvPairs, nodes: list[str]) -> dict[str, str]:
-    """Return each node's plug on a fence device, or {} if the CIB is ambiguous about them."""
+    """Map each node to its plug (outlet or VM name) on a fence device. Return {} if the CIB is ambiguous."""
     values = {name: pair.value for name, pair in given.items()}
     # Pacemaker passes the node's name as the plug, unless a map or a parameter overrides it.
     plugs = {host: host for host in re.findall(r"[^\s,;]+", values.get("pcmk_host_list", ""))}
@@ -173,7 +173,7 @@ def _with_parameters(
 def _add_levels(
     report: ImportReport, devices: dict[str, CibFenceDevice], topology: CibElement, nodes: list[str]
 ) -> list[str]:
-    """Import the fencing topology. Return the nodes to which no fencing level can apply."""
+    """Import Pacemaker's fencing topology. Return the nodes that the topology does not cover."""
     without = list(nodes)
     for level in topology.all("fencing-level"):
         node, number, ids = level.take("target"), parse_unsigned(level.take("index")), level.take("devices").split(",")
@@ -190,7 +190,7 @@ def _add_levels(
 
 
 def _add_alternatives(devices: Iterable[CibFenceDevice], nodes: list[str]) -> None:
-    """Put each fence device of `nodes` on a separate level: without a topology, any one device suffices."""
+    """Give each fence device its own fencing level for `nodes`, so that the devices are tried one after another."""
     taken: set[tuple[str, int]] = set()
     for device in devices:
         fenced = [node for node in device.entry.plugs if node in nodes]

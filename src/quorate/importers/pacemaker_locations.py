@@ -27,10 +27,10 @@ def add_locations(
     fences: Mapping[str, set[str]],
     opt_in: bool,
 ) -> None:
-    """Import location constraints as node scores and bans of the groups. Call this before merging groups.
+    """Import Pacemaker location constraints as each group's node scores and bans.
 
-    `fences` maps each fence device's ID to the nodes that it can fence. With `opt_in`, a resource may run only on the
-    nodes that its constraints name.
+    Call this before colocated groups are merged. `fences` maps each fence device's ID to the nodes that it can fence.
+    With `opt_in`, a resource may run only on the nodes that its constraints name.
     """
     for constraint in section.all("rsc_location"):
         own = constraint.take("rsc")
@@ -132,7 +132,7 @@ def _scores(
 
 
 def set_preferred_owners(drafts: DraftConfiguration, nodes: list[str]) -> None:
-    """Convert each group's scores into preferred owners and failback. Call this after groups are merged."""
+    """Convert each group's node scores into preferred owners and failback settings. Call this after merging groups."""
     for name, group in drafts.groups.items():
         scores = {node: min(group.scores.get(node, 0), SCORE_INFINITY) for node in nodes if node not in group.banned}
         if group.banned and not scores:

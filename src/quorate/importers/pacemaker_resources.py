@@ -53,7 +53,7 @@ PRIMARY_ROLES: Final = ("Promoted", "Master")
 def import_meta_attributes(builder: ResourceBuilder, meta: NvPairs, group: DraftGroup, nodes: int) -> None:
     """Import a primitive's meta attributes. Those that are group settings in Quorate are added to `group`.
 
-    An inherited attribute appears in the import report once per resource, because its effect can differ for each.
+    An attribute that several resources inherit is reported once for each resource, because its effect can differ.
     """
     report = builder.report
     for pair in meta.values():
@@ -107,7 +107,7 @@ def _add_clone_meta(builder: ResourceBuilder, pair: NvPair, group: DraftGroup, n
 
 
 def read_utilization(report: ImportReport, found: NvPairs, *, used: bool) -> dict[str, int]:
-    """Parse utilization attributes. Return {} if `used` is False, meaning that Pacemaker ignored them."""
+    """Parse Pacemaker utilization attributes. If `used` is False, report them as unused and return {}."""
     amounts = {}
     for pair in found.values():
         amount = parse_unsigned(pair.value)
@@ -120,9 +120,9 @@ def read_utilization(report: ImportReport, found: NvPairs, *, used: bool) -> dic
 
 
 def import_operations(builder: ResourceBuilder, primitive: Primitive, default_timeout: NvPair | None) -> None:
-    """Import a primitive's operations: timeouts, monitor interval, and `on-fail` of the stop.
+    """Import a primitive's operations: timeouts, the monitor interval, and the stop's `on-fail` action.
 
-    `default_timeout` is the timeout for operations that have none, or that the resource does not list.
+    `default_timeout` applies to each of start, stop and monitor that has no timeout of its own.
     """
     report, timeouts = builder.report, dict[str, tuple[int, SourceItem]]()
     for operation in primitive.operations():
@@ -152,7 +152,7 @@ def import_operations(builder: ResourceBuilder, primitive: Primitive, default_ti
 
 
 def _is_called(builder: ResourceBuilder, action: str) -> bool:
-    """Return False for promote, demote, notify and migrate operations that the imported resource will not use."""
+    """Return True if the imported resource supports the Pacemaker operation `action`, such as promote."""
     if action in CLONE_ACTIONS:
         return builder.has_agent and builder.manifest is not None and builder.manifest.is_replicated
     return action not in MIGRATION_ACTIONS or "migrate_to" in builder.draft.properties

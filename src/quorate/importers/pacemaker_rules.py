@@ -64,7 +64,7 @@ class NodeAttributes(MutableState):
         report.mark_imported(primitive.element, f"check {name}")
 
     def equivalent_ping_check(self, rule: CibElement) -> str:
-        """Return the name of the ping check that replaces a connectivity rule, or "" for any other rule."""
+        """If a location rule only tests ping connectivity, return the name of the equivalent node check; else ""."""
         for attribute, (check, best) in self.pings.items():
             if rule.take("score-attribute") == attribute:
                 sign, wanted = 1, {(False, True), (True, True)}
@@ -90,7 +90,7 @@ class NodeAttributes(MutableState):
         return sorted(name for name in referenced if any(name in pairs for pairs in self.stored.values()))
 
     def equivalent_label(self, rule: CibElement, banned: list[str]) -> str:
-        """Return a node label that replaces a rule requiring one attribute value, or "" for any other rule."""
+        """If a location rule limits a resource to nodes with one attribute value, return a label for them; else ""."""
         allowed = [node for node in self.stored if node not in banned]
         for one in rule.all("expression") if parse_score(rule.take("score")) == -SCORE_INFINITY else ():
             name, value = one.take("attribute"), one.take("value").casefold()
@@ -113,7 +113,7 @@ class NodeAttributes(MutableState):
 
 
 def _compare(expression: CibElement, values: Mapping[str, str], known: set[str]) -> bool | None:
-    """Evaluate an expression. As in Pacemaker, a missing value is less than any other."""
+    """Evaluate a Pacemaker rule expression against a node's attribute `values`. Return None if unsupported."""
     name, operation, wanted = (expression.take(word) for word in ("attribute", "operation", "value"))
     kind = expression.take("type", "string" if operation in {"eq", "ne"} else "integer")
     is_plain = expression.tag == "expression" and expression.take("value-source", "literal") == "literal"

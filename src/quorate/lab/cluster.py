@@ -104,7 +104,7 @@ class Lab:
         console: bool = True,
         hardware: VirtualMachineSettings | None = None,
     ) -> Lab:
-        """Create a lab whose machines have power and networks, but no cluster yet. Remove it again on failure."""
+        """Create a test cluster's machines and networks, and power the machines on. Clean up if that fails."""
         directory = default_directory(name)
         block = choose_loopback_prefix(directory, min(nodes, MAX_NODES))
         systemd = systemd or hardware is not None
@@ -351,7 +351,7 @@ def destroy_lab(directory: Path) -> bool:
 def _require_safe_ownership(directory: Path) -> None:
     """Raise LabError if another user owns the lab's directory or could replace it.
 
-    The lab, as root, enters the namespaces of the PIDs stored there. Whoever controls those PIDs could become root.
+    The lab runs as root and trusts the PIDs stored in this directory. A user who could change them could become root.
     """
     try:
         with locate_file(str(directory), follow=False) as location:

@@ -54,10 +54,10 @@ def sync() -> None:
 
 @contextlib.contextmanager
 def simulate_power_loss(directory: Path, init_process: int) -> Iterator[None]:
-    """Drop the machine's unsynced data. The `with` block must kill the machine. May raise OSError.
+    """Drop a lab machine's unsynced data when the `with` block ends. The block must kill the machine.
 
-    The file system stays open during the block, because an unmount would flush the data. Writes are dropped only after
-    the block, when no process is left that could acknowledge a lost write.
+    The file system is kept open during the block, because an unmount would flush the data. Writes are dropped only
+    afterwards, when no process is left that could acknowledge a lost write. May raise OSError.
     """
     with contextlib.ExitStack() as held:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the machine has just exited by itself
@@ -90,7 +90,7 @@ def run(*argv: str) -> None:
 
 
 def _create(file: Path) -> None:
-    """Create an empty disk atomically: an interrupted attempt leaves no file under the disk's name."""
+    """Create an empty disk image atomically, so that an interruption leaves no partial image at `file`."""
     unfinished = file.with_suffix(".new")
     with unfinished.open("wb") as disk:
         disk.truncate(DISK_SIZE_BYTES)

@@ -1,10 +1,10 @@
 """Detects outages and split brain from the recorded requests (probes) of a test client.
 
-An outage is a long gap between two successful probes. It lasts from the sending of the first probe to the response to
-the second, so it is never underestimated.
+An outage is a long gap between two successful probes. It is measured from the earlier probe's request to the later
+probe's response, so it is never underestimated.
 
-If a node responds twice within `MAX_ACTIVE_GAP_MS`, the service cannot have moved away and back in between. A response
-from another node in that interval therefore proves split brain.
+A service cannot fail over and back within `MAX_ACTIVE_GAP_MS`. So if nodes A, B and A respond in that order within this
+time, both nodes were active at once.
 """
 
 from __future__ import annotations

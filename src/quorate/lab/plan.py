@@ -91,9 +91,9 @@ class Network:
         return f"{self.prefix}.{host}"
 
     def mac_address(self, host: int) -> str:
-        """Return a machine's MAC address on this network.
+        """Return the MAC address of machine number `host` on this network.
 
-        It stays the same after a reboot, because neighbors cache it for many seconds.
+        The address stays the same after a reboot, because other machines keep it in their ARP caches.
         """
         return f"02:77:00:00:{int(self.prefix.rpartition('.')[2]):02x}:{host:02x}"
 
@@ -109,7 +109,7 @@ CONTROL_NETWORK: Final = Network("control", "10.77.0")
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """A machine of a lab: a node, the client, or the switch. `host` is the last octet of all its addresses."""
+    """A node, client or switch of a lab. The number `host` is the last octet of its IP addresses."""
 
     name: str
     host: int

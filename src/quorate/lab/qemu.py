@@ -42,7 +42,7 @@ _SKIPPED: Final = "skipped-time"
 
 
 def prepare_image(directory: Path, wanted: VirtualMachineSettings) -> VirtualMachineSettings:
-    """Build the VM image in a lab's directory. Return the settings `wanted`, adjusted for KVM support."""
+    """Build the VM image in a lab's directory. Return `wanted`, with slower clocks if KVM is unusable."""
     script, image = SOURCE_ROOT / "scripts/lab-image", directory / IMAGE_DIRECTORY
     if not script.exists():
         raise LabError("lab_image_failed", problem="this installation of Quorate has no scripts/lab-image")

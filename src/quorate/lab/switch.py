@@ -48,9 +48,9 @@ class Switch:
         _execute(self._inside(["nft", "-f", "-"]), _RULES)
 
     def connect(self, machine: Machine, pid: int, there: CommandWrapper) -> None:
-        """Create a machine's ports, set its addresses, and connect it to the bridges.
+        """Create a lab machine's veth interfaces, set their addresses, and connect them to the bridges.
 
-        `pid` is the PID of the machine's init process.
+        `pid` is the PID of the machine's init process. `there` wraps a command so that it runs on the machine.
         """
         self._ip(
             f"link add name {machine.port(network)} type veth"

@@ -133,9 +133,9 @@ def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
 
 
 def _make_accessible(root: Path, directories: set[Path]) -> None:
-    """Make these directories accessible to all users, like an installed package.
+    """Let all users of a lab machine reach `directories`, by making the parent directories searchable.
 
-    On the host, they may be under root's home directory. Only the machine's own files are changed.
+    This is needed for directories under root's home. The permissions on the host do not change.
     """
     for parent in {parent for directory in directories for parent in directory.resolve().parents}:
         place = root / str(parent).lstrip("/")

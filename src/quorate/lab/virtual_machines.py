@@ -1,7 +1,7 @@
 """Runs a lab's nodes as virtual machines with Debian's kernel, a real boot, a watchdog device and data disks.
 
-The lab's network switch and client machine still run in namespaces (`lab.namespaces`), so partitions work as they do
-there. Commands reach a virtual machine by ssh, over a network that is never partitioned.
+The lab's network switch and client machine run in Linux namespaces, and the switch simulates network partitions.
+Commands reach a virtual machine by ssh, over a separate network that is never partitioned.
 """
 
 from __future__ import annotations
@@ -120,7 +120,7 @@ class VirtualMachineBackend(NamespaceBackend):
 
     @override
     def unfreeze(self, machine: Machine) -> None:
-        """Resume the machine, and any of its node's processes that a signal has stopped."""
+        """Resume a paused virtual machine, and send SIGCONT to all its processes."""
         self._require_node(machine)
         if self.is_frozen(machine):
             self._switch.plug(machine)
@@ -140,7 +140,7 @@ class VirtualMachineBackend(NamespaceBackend):
 
     @override
     def environment(self, machine: Machine) -> dict[str, str]:
-        """Return the environment for commands. For the client machine, add variables that slow its clock."""
+        """Return the environment for commands. The client machine's clock is slowed to match the emulated VMs."""
         slow = qemu.slow_clock_environment(self._directory, self._hardware) if machine == self._client else {}
         return super().environment(machine) | slow
 
@@ -182,7 +182,7 @@ class VirtualMachineBackend(NamespaceBackend):
             self._on_machine(machine, "tc", "qdisc", "replace", "dev", network.interface, "root", *rule)
 
     def copy_client_context(self, machine: Machine) -> None:
-        """Copy root's CLI credentials from a node to the client machine, where commands run without emulation."""
+        """Copy root's CLI credentials from a node's VM to the lab's client machine."""
         place = f"quorate/profiles/{safe_file_name(self._plan.name)}"
         text = "".join(self._on_machine(machine, "cat", f"/root/.config/{place}/profile.json"))
         # The client is not on the cluster's networks.

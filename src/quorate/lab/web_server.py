@@ -10,7 +10,7 @@ import sys
 
 
 def serve(address: str, port: int, node: str = "") -> None:
-    """Serve HTTP requests one at a time. Each response is the name `node`, or else the host name.
+    """Serve HTTP requests one at a time. The response body is `node`, or the host name if `node` is empty.
 
     Passing `node` also enables SO_REUSEPORT. Two nodes that share an address can then both run the server, so a test
     can detect split brain.

@@ -81,7 +81,7 @@ def field_types_and_defaults(kind: type[Value]) -> dict[str, tuple[Any, Any]]:
 
 
 def field_values(record: Value) -> dict[str, Any]:
-    """Return a record's fields by name. For a field `stored_x`, return the attribute `x` instead."""
+    """Return a record's fields by name. A field `stored_x` is replaced by the record's property `x`."""
     names = (name.removeprefix("stored_") for name in record.__struct_fields__)
     return {name: getattr(record, name) for name in names}
 

@@ -183,7 +183,7 @@ def replica_status_key(node: int, resource: str) -> str:
 
 
 def check_status_key(node: int, check: str) -> str:
-    """Return the key of a node's result for a check."""
+    """Return the key of a node's result for one node health check."""
     return f"{STATUS}{node}/check/{check.casefold()}"
 
 

@@ -114,7 +114,7 @@ def suggest_name(name: str, known: Iterable[str]) -> str:
 def build_capped_problems(
     found: Sequence[T], problem: Callable[[T], Problem], max_problems: int = MAX_REPORTED_PROBLEMS
 ) -> list[Problem]:
-    """Convert up to `max_problems` entries of `found` to problems, and add an "N more" error if needed."""
+    """Call `problem` on the first `max_problems` entries of `found`. One more error counts the rest."""
     problems = [problem(each) for each in found[:max_problems]]
     if len(found) > max_problems:
         problems.append(error("more_problems", more=pluralize(len(found) - max_problems, "more problem")))

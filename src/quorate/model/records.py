@@ -59,7 +59,7 @@ class HasRevision(Protocol):
 
 
 def unchanged_guard(key: str, known: HasRevision | None) -> Guard:
-    """Return an etcd compare: `key` is unchanged since `known` was read. None requires an absent key."""
+    """Return an etcd compare that holds if `key` still has the revision of `known`, or is absent if that is None."""
     return KeyAbsent(key) if known is None else KeyUnchanged(key, known.revision)
 
 

@@ -197,8 +197,7 @@ class NodeContext:
     async def defer_to_leases(self, unless: Callable[[], object] = bool) -> None:
         """Delay non-urgent work while a lease is at risk or a failover is under way, to keep load off etcd.
 
-        The wait ends early if `unless()` returns True. A node can stay unreachable forever, so all callers share one
-        deadline: twice the maximum takeover time.
+        The wait lasts at most twice the maximum failover time, and ends early if the callback `unless` returns True.
         """
         if not self._are_leases_at_risk():
             return
@@ -216,10 +215,9 @@ class NodeContext:
         return any(known.record.suspicion is not None for known in self.view.authority.up().values())
 
     async def wait_for_next_check(self, interval_s: float) -> None:
-        """Pause a periodic task for `interval_s`, and until the daemon's main loop has run again.
+        """Make a periodic task wait for about `interval_s`, and for at least one iteration of the daemon's main loop.
 
-        On an idle node, the main loop runs about once a second. All periodic tasks then wake together, which saves CPU
-        time.
+        This makes the periodic tasks of an idle node wake up together, which saves CPU time.
         """
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
         assert task is not None

@@ -125,10 +125,9 @@ MAX_READ_ATTEMPTS: Final = 3
 
 
 async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> ResponseOutcome:
-    """Read from etcd, and send the read again whenever no response comes within `max_wait_s`.
+    """Read from etcd, and repeat the request whenever no response comes within `max_wait_s`.
 
-    Earlier attempts stay open and the first response wins, so that a slow etcd still serves reads. May raise
-    StoreError.
+    Earlier attempts keep running, and the first response wins. May raise StoreError.
     """
 
     async def send(timeout_s: float) -> ResponseOutcome:
@@ -155,7 +154,7 @@ RESEND_AT_TIMEOUT_FRACTIONS: Final = (0.25, 0.35)
 async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> CommitResult:
     """Execute an etcd transaction, and resend it if the response is slow. May raise StoreError.
 
-    A leader election can lose a request. Only compare-and-swap transactions are resent, as they cannot apply twice.
+    An etcd election can lose a request. Only compare-and-swap transactions are resent, as they cannot apply twice.
     """
     written = {write.key for write in request.writes}
     is_executed_once = any(guard.key in written for guard in request.guards if not isinstance(guard, ValueEquals))

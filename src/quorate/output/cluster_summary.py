@@ -89,7 +89,7 @@ def summarize(
 
 
 def with_display_state(group: GroupView, clock: DisplayClock) -> GroupView:
-    """Return `group`, with its state shown as `starting` if it was just told to start but still reads `offline`."""
+    """Return `group` for display: an offline group that was just told to start shows as `starting`."""
     is_new = (
         group.state == "offline" and group.desired_state == "online" and clock.age_s(group.since) < GROUP_START_GRACE_S
     )

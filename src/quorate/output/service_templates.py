@@ -461,7 +461,7 @@ def service_resources(answers: FormValues) -> tuple[NewResource, ...]:
 
 
 def _possible_owners(answers: FormValues) -> tuple[str, ...]:
-    """Return the nodes on which the service may run, or () if the form excludes no node."""
+    """Return the nodes that the form allows for the service, or () if it allows all nodes."""
     return (
         _allowed_nodes(answers)
         if any(key.startswith(NODE_FIELD_PREFIX) and value == "never" for key, value in answers.items())

@@ -1,9 +1,8 @@
-"""The port for calling fence agents (the FenceAgentAPI of the fence-agents project).
+"""The interface for calling fence agents (the FenceAgentAPI of the fence-agents project).
 
-A fence agent reads `name=value` lines from its standard input, one of which names the action. It reports the result by
-its exit status. 0 means that the action is done, or for the action `status` that the plug is on. 1 means that the
-action failed. 2 means that the plug is off (for the actions `status` and `monitor`). A call that times out has failed:
-a timeout is no proof that the node is off.
+A fence agent reads its action and parameters as `name=value` lines from standard input. Exit status 0 means success,
+and 1 means failure. For the action `status`, 0 means that the power is on, and 2 that it is off. A call that times out
+counts as failed, because the node may still be running.
 
 `adapters.fencing` calls real fence agents.
 """

@@ -100,8 +100,8 @@ class QuorumStorageHandle(Protocol):
     async def has_member(self, name: str) -> bool:
         """Return True if the data directory of the etcd member `name` exists below `data_dir`.
 
-        Raises StorageLost if the storage is unreachable or no longer records this node as its holder, so that an outage
-        is not mistaken for data loss.
+        Raises StorageLost if the storage is unreachable, or if this node no longer holds it. So False always means that
+        the data is really missing.
         """
         ...
 
@@ -144,8 +144,8 @@ class QuorumStorage(Protocol):
     ) -> QuorumStorageHandle:
         """Take control of the quorum storage for `node`, by writing a claim (an ownership record) to it.
 
-        Set `known` if the cluster has used this storage before. The storage must then already contain a claim, which
-        rules out an unmounted directory. `newest` is the latest Raft position that the caller knows.
+        Set `known` if the cluster has used this storage before. A missing claim is then an error, because the storage
+        may not be mounted. `newest` is the latest Raft position that the caller knows.
 
         `unchanged_claim` is the previous holder's claim, which the caller has seen unchanged for longer than a lease
         period. Pass None if there is no claim, or if a free lock shows that the holder has died.

@@ -22,7 +22,7 @@ class SecretKeys(Protocol):
     """Encrypts secret values with the newest key, and decrypts secrets made with any known key."""
 
     def seal(self, value: PropertyValue, location: str, set_by: str) -> Secret:
-        """Encrypt a value. Decryption needs the same `location`. Raises DecryptionError if there is no key."""
+        """Encrypt a value, with `location` as associated data. Raises DecryptionError if there is no key."""
         ...
 
     def open(self, secret: Secret, location: str) -> PropertyValue:

@@ -33,8 +33,9 @@ class DaemonObjectRef(LocalValue):
 
 
 def pass_by_reference(target: T) -> T:
-    """Mark an argument of a worker-process job as passed by reference, instead of being pickled.
+    """Mark an argument of `Worker.run` so that it stays in the daemon, instead of being pickled.
 
-    The job gets a proxy, whose method calls run in the daemon. Each call blocks, and its result is cached for the job.
+    The worker process gets a proxy. Each method call on the proxy runs in the daemon, and blocks. Results are cached
+    until the worker's function returns.
     """
     return cast("T", DaemonObjectRef(target))

@@ -1,6 +1,6 @@
 """The entry point of a resource host, the process that starts, monitors and stops resources.
 
-The options `--lease`, `--holdings` and `--guard` each take a path. Tests can pass `-` to disable that safety feature.
+Tests can disable a safety feature by passing `-` as the value of `--lease`, `--holdings` or `--guard`.
 """
 
 from __future__ import annotations

@@ -67,7 +67,7 @@ class DaemonRequestForwarder:
     def release_locks(self, instance: Instance) -> None:
         """Ask the daemon to release the cluster locks of a resource whose programs have exited.
 
-        Do not wait for a response. If the daemon misses the request, it gets the list of held locks on reconnection.
+        No response is awaited. A daemon that misses the request is sent the list of held locks when it reconnects.
         """
         request = ProgramRequest(method="DELETE", path=LOCKS_URL_PATH)
         self._send(RequestToCluster(uuid.uuid4().hex, instance.resource_id, instance.token, request))

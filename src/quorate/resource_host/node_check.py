@@ -1,7 +1,7 @@
 """A subprocess of the daemon that runs a resource type's preflight checks before a resource is created.
 
-It reads a `PreflightRequest` from stdin, and prints a `PreflightResult`. A separate process keeps the type's code from
-stalling the daemon. The checks cannot start programs or add addresses through their `Context`.
+The subprocess reads a `PreflightRequest` from stdin, and prints a `PreflightResult`. The checks run outside the daemon
+so that a hung check cannot stall the daemon.
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ def _truncate_check(check: NodeCheck) -> NodeCheck:
 def main() -> None:
     """Read a preflight request from stdin, run the resource type's checks, and print the result.
 
-    The type's output is discarded, and the process exits without waiting for its threads.
+    Anything that the checks print is discarded. The process then exits, even if the checks left threads running.
     """
     with contextlib.suppress(OSError):  # make this process the OOM killer's first choice
         Path("/proc/self/oom_score_adj").write_text("1000")

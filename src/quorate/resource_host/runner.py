@@ -1,14 +1,13 @@
 """Run a resource host: the process that starts, monitors and stops resources on the daemon's commands.
 
-`ResourceHostRunner` rejects commands with an outdated fencing token, and passes the others to the resource's state
-machine. Groups, dependencies and policies are left to the daemon. If the daemon disconnects, the resources keep
-running.
+The resource host rejects commands with an outdated fencing token. It leaves groups, dependencies and policies to the
+daemon. If the daemon disconnects, the resources keep running.
 
-When the node's lease expires, the sentinel (the node's supervisor process) may freeze this process. If it does not, the
-resource host terminates all resources immediately, and starts none until there is a new lease.
+When the node's lease expires, the resource host terminates all resources, and starts none until there is a new lease.
+Alternatively, the node's supervisor process may freeze the resource host.
 
 On SIGTERM, the resource host rejects further commands, terminates all resources, kills any remaining programs, and
-exits with status 0. The watchdog thread and the command server stop last.
+exits with status 0.
 """
 
 from __future__ import annotations
@@ -269,7 +268,7 @@ class ResourceHostRunner:
         )
 
     def handle_resume(self) -> None:
-        """After this process was frozen on lease expiry, mark resources killed meanwhile as terminated, not failed."""
+        """If this process was frozen and has just been thawed, terminate the resources that may not resume."""
         if self._lease is not None and (total_s := total_frozen_s()) != self._paused_s:
             self._paused_s = total_s
             self._on_lease_expired(frozenset(self._instances) - self._lease.resumed_resources())
@@ -333,7 +332,7 @@ class ResourceHostRunner:
         task.add_done_callback(lambda _: self._opening.pop(resource_id))
 
     async def _run_agent(self, spec: channel.Open, action: AgentAction) -> str:
-        """Run an OCF agent action in a temporary `Instance`, because `spec` may differ from the current settings."""
+        """Run an OCF agent action on a temporary resource instance that is built from `spec`."""
         kind = await in_thread(find_type, spec.type_name)
         properties = resolve_properties(kind.manifest, spec.properties, spec.secrets)
         instance = Instance(spec, kind, properties, self, is_probe_only=True)
@@ -454,7 +453,7 @@ class ResourceHostRunner:
             self._opening[command.resource_id] = opening
 
     async def _read_and_open(self, command: channel.Open) -> None:
-        """Read an agent's metadata in a thread, so that a slow agent delays no other resource."""
+        """Load an OCF agent's metadata in a thread, so that it blocks no other resource. Then open the resource."""
         try:
             async with self._metadata_locks[
                 command.type_name

@@ -1,8 +1,8 @@
 """Find and stop OCF resources that were left running on this node (decision 0208).
 
-The daemon requests a search (`FindRunningResource`) for resources that should not be running here. After a crash, a
-restarted resource host also stops the resources that it had started earlier. Meanwhile it reports these resources as
-stopping, so that their groups cannot start on another node.
+This code runs in a resource host, the process that runs resources. It acts on the daemon's request, or after the
+resource host has crashed. After a crash, leftover resources are reported as stopping until they have stopped, so that
+their groups cannot start on another node.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ AgentRunner = Callable[[channel.Open, AgentAction], Awaitable[str]]
 
 
 class StrayResourceCleaner:
-    """Finds and stops OCF resources that were left running, as after a crash.
+    """Finds and stops OCF resources that were left running on this node, for example by a crash.
 
-    `report` sends a message to the daemon.
+    The callback `report` sends a message to the daemon.
     """
 
     def __init__(
@@ -49,9 +49,9 @@ class StrayResourceCleaner:
         """The state of each resource that a crashed resource host left running, until it has stopped."""
 
     async def search(self, command: channel.FindRunningResource) -> channel.ControlResponse:
-        """Stop a leftover OCF resource if the cluster started it on this node and `command.may_stop` is set.
+        """Probe an OCF resource that should not run on this node, and return a description of what is running.
 
-        Otherwise only probe the resource, and return a description of what is running.
+        If the cluster itself started the resource here and `command.may_stop` is set, stop the resource instead.
         """
         marker = await in_thread(self._markers.read, command.resource_id)
         spec = marker.spec if marker is not None else command.spec
@@ -76,8 +76,8 @@ class StrayResourceCleaner:
     async def stop_without_lease(self, resources: Iterable[str]) -> list[str]:
         """Stop these OCF resources after the node's lease has expired. Return a message for each failure.
 
-        Different groups stop concurrently. Within a group, resources stop in the given order. The files that mark the
-        resources as started are kept, so that the stop can be repeated if its result is lost.
+        Different groups stop concurrently. Within a group, resources stop in the given order. The call is safe to
+        repeat.
         """
         failures, groups, semaphore = (
             list[str](),

@@ -34,8 +34,7 @@ class WrappedBaseException(Exception):
 async def call_type_method(call: Callable[[], Awaitable[ResultT]]) -> ResultT:
     """Call a method of a resource type, wrapping SystemExit and similar exceptions in WrappedBaseException.
 
-    CancelledError propagates unchanged if the resource host canceled the call. Any other CancelledError is wrapped too,
-    such as one from awaiting a canceled task.
+    CancelledError is wrapped as well, unless the current task is really being canceled.
     """
     try:
         return await call()

@@ -33,9 +33,9 @@ class ResourceTypeLimiter:
     """Limits and cleans up the processes that one resource type's code spawns directly."""
 
     def __init__(self, record: Path) -> None:
-        """Apply the memory and process limits to this process.
+        """Apply the memory limit to this process, and move the process into a new cgroup with a PID limit.
 
-        Write the cgroup's path to the file `record`, so that a restarted resource host can remove the old cgroup.
+        The cgroup's path is saved in the file `record`, so that a restarted resource host can remove the old cgroup.
         """
         self._cgroup: Path | None = None
         self._record = record
@@ -67,7 +67,7 @@ class ResourceTypeLimiter:
         return _kill_processes(self._cgroup) if was_active and not active and self._cgroup is not None else 0
 
     def close(self) -> None:
-        """Kill the processes that the resource type has spawned, and remove their cgroup, on resource host exit."""
+        """Kill the processes that the resource type has spawned, and remove their cgroup. Call at exit."""
         if self._cgroup is not None:
             with contextlib.suppress(OSError):
                 _kill_processes(self._cgroup)

@@ -1,14 +1,14 @@
-"""The watchdog thread, which enforces the node's lease and makes the resource host exit if it hangs.
+"""The watchdog thread, which enforces the lease of this node inside the process that runs resources.
 
-When the lease expires, the thread waits briefly, in case the node's supervisor (the sentinel) freezes this process.
+When the lease expires, the thread waits briefly, because the node's supervisor may be about to freeze this process.
 Then the thread tells the event loop to terminate all resources. If they do not stop in time, the thread exits the
 process, and the kernel kills the resources' programs (design §2(a)).
 
 The thread always reads the clock first and the lease second. In the other order, a freeze between the two reads could
 make a renewed lease look expired.
 
-The thread also exits the process if a call into a resource type, or a blocked event loop, exceeds the call timeout
-(behaviours 04 §1.1). Before exiting, the thread dumps all stacks to stderr and writes the hung call's name to a file.
+The thread also exits the process if a resource type's method or the event loop hangs (behaviours 04 §1.1). Before
+exiting, the thread dumps all stacks to stderr and writes the hung call's name to a file.
 """
 
 from __future__ import annotations
@@ -161,7 +161,7 @@ class WatchdogThread:
         return 0.005
 
     def find_hanging_call(self, now_s: float) -> RunningCall | None:
-        """Return the call that has timed out or blocks the event loop, or None if there is none."""
+        """Return a call into a resource type that has timed out or is blocking the event loop, or None."""
         return self._calls.find_overdue(now_s) or self._check_loop(now_s)
 
     def _check_loop(self, now_s: float) -> RunningCall | None:

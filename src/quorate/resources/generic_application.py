@@ -1,9 +1,8 @@
 """The resource type Generic Application, which runs any program (behaviours 04 §9.3).
 
-The resource is online as soon as the program has started, and alive while it runs. If the program exits on its own,
-with any exit code, the resource fails immediately. `offline` sends the stop signal to the program and all its
-descendants, and kills the survivors after the grace period. The resource host reports the program's exit, so no
-looks-alive checks are needed.
+The resource is online while the program runs. If the program exits on its own, with any exit code, the resource fails
+immediately; no polling is needed. To stop the resource, Quorate sends the stop signal to the program and all its
+descendants, and kills the survivors after a grace period.
 """
 
 from __future__ import annotations
@@ -179,12 +178,12 @@ class GenericApplication(ResourceType):
 
     @override
     async def open(self) -> None:
-        """Set up the reader for the PID file."""
+        """Create the reader for the file that the property `pid_file` names."""
         self._pid_file = SmallFile("pid_file")
 
     @override
     async def probe(self) -> str:
-        """If the PID file names a running instance of the program, describe that process. Otherwise return ""."""
+        """Describe the process in `pid_file` if it runs the program outside the cluster; otherwise return ""."""
         found = await self._find()
         if found is None:
             return ""
@@ -193,7 +192,7 @@ class GenericApplication(ResourceType):
 
     @override
     async def end_found(self) -> None:
-        """Send the stop signal to the process in the PID file, and kill it after the grace period."""
+        """Stop the process that `probe` found: send the stop signal, and kill it after the grace period."""
         settings, found = self.read_settings(Settings), await self._find()
         if found is not None:
             await found.end(signal.Signals[settings.stop_signal], settings.stop_grace_ms / 1000)
@@ -246,7 +245,7 @@ class GenericApplication(ResourceType):
     async def offline(self) -> None:
         """Send the stop signal to the program, and kill the program after the grace period.
 
-        If the program is waiting on `GET /v1/stopping`, first notify it there and give it time to finish its work.
+        A program that long-polls `GET /v1/stopping` is notified first, and gets time to finish its work.
         """
         program = self._program
         if program is None:

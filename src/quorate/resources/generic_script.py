@@ -3,8 +3,8 @@
 The script's `start`, `stop` and `status` actions share one sandbox (a set of processes that are killed together). So
 `start` can leave a daemon running, but no process can outlive the resource.
 
-After a kill, a stale PID file may say that the service still runs. So `stop` is called before `start`, unless the
-script's last action was a successful `stop`.
+A killed service can leave stale state, such as a PID file. So `stop` is called before `start`, unless the service is
+known to have stopped cleanly.
 """
 
 from __future__ import annotations
@@ -142,7 +142,7 @@ class GenericScript(SandboxedService):
 
     @override
     async def is_alive(self) -> bool:
-        """Return False if not started, True if the script's `status` succeeds. Otherwise raise ResourceFailed."""
+        """Run the script's `status`, and raise ResourceFailed if it fails. Return False if not started."""
         if self._sandbox is None:
             return False
         try:
@@ -156,7 +156,7 @@ class GenericScript(SandboxedService):
 
     @override
     async def terminate(self) -> None:
-        """Kill all processes. If the service was restarted outside the cluster, first run the script's `stop`."""
+        """Kill the service's processes. If its daemon has escaped the sandbox, first run `stop`."""
         if self._sandbox is not None and self._daemons.escaped_daemon:
             self._daemons.escaped_daemon = ""
             with contextlib.suppress(FacilityError):  # the next start calls `stop`, too

@@ -134,7 +134,7 @@ class Settings(msgspec.Struct, frozen=True):
 
     @property
     def probe_enabled(self) -> bool:
-        """Return True if duplicate address detection is on. Routed mode skips it: clouds may answer any probe."""
+        """Return True if duplicate address detection is on. It is always off in routed mode."""
         return self.mode == "arp" and self.probe_timeout_ms > 0
 
     def prefix_bits(self) -> int:
@@ -198,7 +198,7 @@ class IpAddress(ResourceType):
 
     @override
     async def probe(self) -> str:
-        """Describe the virtual IP if it is on the interface but this resource did not add it. Else return ""."""
+        """Report the virtual IP if something other than this resource has added it to the interface; else return ""."""
         try:
             address = self._find_interface(self.read_settings(Settings))
         except ResourceProblem:
@@ -208,7 +208,7 @@ class IpAddress(ResourceType):
 
     @override
     async def end_found(self) -> None:
-        """Leave an already configured virtual IP in place, so that `online` can take it over without downtime."""
+        """Do nothing: a virtual IP added outside the cluster stays, so that `online` takes it over without downtime."""
 
     @override
     async def online(self) -> None:

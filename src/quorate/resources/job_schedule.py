@@ -81,8 +81,7 @@ def next_run(
 ) -> NextRun | None:
     """Return the next run of an idle job, or None if the schedule never fires again.
 
-    An interrupted run is repeated only if `repeats` is True. A missed run is caught up only if it is at most
-    `max_late_s` late.
+    `repeats` says whether an interrupted run is retried. A missed run still starts up to `max_late_s` late.
     """
     last = history.runs[-1] if history.runs else None
     if last is not None and repeats and not last.result:

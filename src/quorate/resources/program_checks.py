@@ -11,9 +11,9 @@ from quorate.model.resources.node_check import NodeCheck
 
 
 def check_program(name: str, program: str, user: str, directory: str = "/") -> tuple[NodeCheck, ...]:
-    """Check that this node has an executable program and the user that runs it. Return both results.
+    """Check that `program` is executable on this node and that `user` exists. Return both results.
 
-    `name` is the property that names the program. `directory` is the program's working directory.
+    `name` is the resource property that holds `program`. A relative path is resolved against `directory`.
     """
     path = Path(directory, program) if "/" in program else Path(shutil.which(program) or f"/nowhere/{program}")
     is_unusable = path.exists() and not (path.is_file() and os.access(path, os.X_OK))

@@ -109,9 +109,9 @@ def _kind(process: Process) -> tuple[int, str] | None:
 
 
 def _command(process: Process) -> tuple[str, ...]:
-    """Return a process's command line if its executable is generic, such as sh or python, or else ().
+    """Return the command line of a process that runs a generic executable such as sh or python; otherwise ().
 
-    Other daemons are identified without their arguments, which can change on a restart, as with `haproxy -sf`.
+    A specific executable identifies a daemon by itself, and its arguments may change on a restart.
     """
     with contextlib.suppress(OSError):
         if INTERPRETER_PATTERN.fullmatch(name := process.executable()) or name in {

@@ -225,7 +225,7 @@ class ScheduledJob(ResourceType):
         return history
 
     async def _load_history(self, settings: Settings) -> JobRuns:
-        """Load the run history. If the schedule has changed, make the new one apply only from now on."""
+        """Load the run history. After a schedule change, past times of the new schedule do not count as missed."""
         key = job_runs_key(self.context.resource_id)
         while True:
             try:

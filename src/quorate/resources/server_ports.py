@@ -30,9 +30,9 @@ _SHARES: Final = "shares port"
 class PortChecker:
     """Checks that a server's ports are free before its start, and that the server then listens on them.
 
-    The server must listen on every address in `hosts`, except `optional` hosts and addresses that this node cannot
-    bind. `dual_stack` means that the server's IPv6 wildcard socket also accepts IPv4. `one_per_name` means that the
-    server binds only one IPv4 address per host name.
+    `hosts` are the server's listen addresses. Those in `optional`, and those that this node cannot bind, may be
+    missing. With `dual_stack`, the server's IPv6 wildcard socket also accepts IPv4. With `one_per_name`, the server
+    binds only one IPv4 address per host name.
     """
 
     def __init__(
@@ -124,7 +124,7 @@ class PortChecker:
 
 
 def _is_local(address: str) -> bool:
-    """Return True if this node has the address. With `ip_nonlocal_bind`, a test bind would always succeed."""
+    """Return True if this node has the IP address. The test also works if `ip_nonlocal_bind` is enabled."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
         with socket.socket(family, socket.SOCK_DGRAM) as sock:

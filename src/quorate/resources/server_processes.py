@@ -157,7 +157,7 @@ def _container(key: ServerSearchKey, candidates: Sequence[Process]) -> RunningSe
 
 
 def qemu_process(domain: str, directory: Path = LIBVIRT_RUN_DIRECTORY) -> Process | None:
-    """Return the QEMU process of a libvirt domain, or None. The PID file may be stale, so it is verified."""
+    """Return the QEMU process of a libvirt domain, or None. Verify libvirt's PID file, which may be stale."""
     file = directory / f"{domain}.pid"
     try:
         process, written_s = read_process(int(file.read_text())), file.stat().st_mtime

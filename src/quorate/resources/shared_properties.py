@@ -58,7 +58,7 @@ def port_property(default: int, words: str = "TCP port of the server") -> Proper
 
 
 def process_limit_properties(what: str) -> tuple[PropertyDefinition, ...]:
-    """Return the properties that limit privileges, processes and memory. `what` is a noun for help texts."""
+    """Return the properties that limit privileges, processes and memory. `what` is a noun like "program"."""
     return (
         PropertyDefinition(
             name="allow_new_privileges",

@@ -1,7 +1,7 @@
-"""Uses a PID file to find a resource's program that was started outside the cluster.
+"""Finds a resource's program that was started outside the cluster, using the PID file that the program writes.
 
-A PID file can be stale, so a process matches only if its whole command line is the expected one. If only the arguments
-differ, the resource refuses to start, and the administrator must check the process.
+The file can be stale, so a process matches only if its whole command line is the expected one. If the process runs the
+same program with other arguments, the resource refuses to start until an administrator has checked.
 
 This module opens a pidfd before reading the command line, so a signal cannot hit a later process with the same PID.
 """
@@ -78,10 +78,9 @@ def _command_line(pid: int) -> list[str]:
 
 
 def _has_command_line(pid: int, argv: list[str], arguments: Sequence[str]) -> bool:
-    """Return True if the process's command line `argv` matches the expected `arguments`.
+    """Return True if `argv`, the command line of process `pid`, matches the expected `arguments`.
 
-    For a script, `argv` may start with an interpreter and one option. An editor that has the script open does not
-    match.
+    If the expected program is a script, `argv` may start with the script's interpreter and one option.
     """
     program, *rest = arguments
     program_path = shutil.which(program) or program
@@ -93,7 +92,7 @@ def _has_command_line(pid: int, argv: list[str], arguments: Sequence[str]) -> bo
 
 
 def _was_started_as(pid: int, name: str) -> bool:
-    """Return True if /proc/<pid>/comm equals the first 15 bytes of `name`."""
+    """Return True if the kernel's name for the process (/proc/<pid>/comm) is `name`, truncated to 15 bytes."""
     try:
         return Path(f"/proc/{pid}/comm").read_bytes() == os.fsencode(name)[:15] + b"\n"
     except OSError:
@@ -101,7 +100,7 @@ def _was_started_as(pid: int, name: str) -> bool:
 
 
 def _names_same_files(pid: int, arguments: Sequence[str], working_directory: str) -> bool:
-    """Return True if relative paths in `arguments` mean the same files for process `pid` as in `working_directory`."""
+    """Return True if process `pid` runs in `working_directory`, or no argument is a relative path to a file."""
     directory = f"/proc/{pid}/cwd"
     if _is_same_file(directory, working_directory):
         return True
@@ -109,10 +108,10 @@ def _names_same_files(pid: int, arguments: Sequence[str], working_directory: str
 
 
 def _may_be_same_program(pid: int, argv: list[str], program: str) -> bool:
-    """Return True if the process may be running `program` with other arguments or a changed title.
+    """Return True if process `pid` may be running `program`, even with other arguments or a changed process title.
 
-    Quorate's own processes and processes in containers never match. A PID file written in a private PID namespace holds
-    a low PID, which on the host often belongs to one of them.
+    Always False for Quorate's own processes and for processes in containers. These often have the low PIDs that a
+    program in a private PID namespace writes to its PID file.
     """
     if any(QUORATE_MODULE_PREFIX in word for word in argv) or not _in_host_namespace(pid):
         return False

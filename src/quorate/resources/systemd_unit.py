@@ -88,7 +88,7 @@ class SystemdUnit(ResourceType):
 
     @override
     async def terminate(self) -> None:
-        """Kill all processes of the unit, or stop the unit normally if its ExecStop commands must clean up."""
+        """Kill all processes of the unit. A unit that needs its ExecStop commands for cleanup is stopped normally."""
         await wait_with_progress(self.context, f"waiting for {self.unit} to stop", self.context.units.kill(self.unit))
 
     @override

@@ -112,7 +112,7 @@ class VirtualMachine(ResourceType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check that the virtual machine is off."""
+        """Check that the virtual machine is not already running on this node."""
         domain = self.read_settings(Settings).domain
         runs = await in_thread(qemu_process, domain) is not None
         words, reason = f"virtual machine {domain} is off", "a start on another node would run it twice"

@@ -110,14 +110,14 @@ class ChildProgram:
 
 
 def _check_executable(name: str, environment: Mapping[str, str]) -> None:
-    """Raise OSError if a program is not executable. Under a wrapper such as `nice`, Popen would not raise."""
+    """Raise OSError if a program is not executable. Popen cannot detect this if a wrapper such as `nice` runs it."""
     if shutil.which(name, path=environment.get("PATH", os.defpath)) is None:
         number = errno.EACCES if "/" in name and os.access(name, os.F_OK) else errno.ENOENT
         raise OSError(number, os.strerror(number), name)
 
 
 class _Run:
-    """A running subprocess. Its `*_steps` generators yield timeouts for polling the epoll object `events`."""
+    """A running subprocess. The `*_steps` generators yield how long the caller should wait on the epoll `events`."""
 
     def __init__(self, program: ChildProgram, owned: contextlib.ExitStack) -> None:
         self._program, self._limit = program, ""
@@ -217,8 +217,8 @@ async def start_child_program(
 ) -> Process:
     """Start a long-running subprocess that is killed if this process exits. May raise OSError.
 
-    Stop the child with `stop_child_program`. If `line_bytes` is not 0, the child's standard streams are pipes with that
-    line length limit. Otherwise the child writes to `output`, by default this process's stdout and stderr.
+    By default, the child writes to `output`, or inherits stdout and stderr. With `line_bytes`, its standard streams are
+    pipes instead, with that maximum line length. Stop the child with `stop_child_program`.
     """
     import asyncio
 

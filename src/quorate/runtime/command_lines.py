@@ -21,5 +21,5 @@ def python_module_argv(name: str, *arguments: str) -> tuple[str, ...]:
 
 
 def start_command_hint(unit: str = "quorate", without_systemd: str = "quorate node run") -> str:
-    """Return the command to suggest for starting Quorate. `without_systemd` applies to unpackaged installs."""
+    """Return the command that starts Quorate: `systemctl` for a packaged install, else `without_systemd`."""
     return f"systemctl enable --now {unit}" if sys.flags.isolated else without_systemd

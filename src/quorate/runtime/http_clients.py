@@ -29,8 +29,8 @@ _deadline_s: Final = ContextVar[float | None]("end_s", default=None)
 class HttpClient:
     """An async HTTP client. Call `aclose` after use.
 
-    `tls` is True to use the system's CAs, and False to skip verification. Idle connections are kept for `keepalive_s`.
-    `uds` is the path of a Unix socket for all requests.
+    `tls` is an SSL context, True to trust the system's CAs, or False to skip verification. If `uds` is given, all
+    requests go to the Unix socket at that path.
     """
 
     def __init__(
@@ -109,7 +109,7 @@ class BlockingHttpClient:
 
 
 def _limit_reading(event: str, details: Mapping[str, Any]) -> None:
-    """Apply the request's deadline to a new connection's reads. httpx2 has only a timeout per read."""
+    """An httpx2 trace hook that enforces a total deadline per request, because httpx2 only times out each read."""
     if event.startswith("connection.") and (connection := details.get("return_value")) is not None:
         unlimited = connection.read
 

@@ -1,6 +1,6 @@
 """The HTTP proxy for requests that leave the cluster: `proxy` and `no_proxy` in node.toml (decision 0277).
 
-The daemon gets both settings as QUORATE_PROXY_* environment variables, so that no library uses the proxy by accident.
+The daemon gets the settings as QUORATE_PROXY_* variables instead of `http_proxy`, which libraries would pick up.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ class NewAlertReceiver(Value, frozen=True, kw_only=True):
 
 
 class AlertReceiverChange(Value, frozen=True, kw_only=True):
-    """The request to change an alert receiver. A null field stays unchanged; a null secret is deleted."""
+    """The request to change an alert receiver. Null fields stay unchanged. A null in `secrets` deletes a secret."""
 
     mode: AlertMode | None = None
     target: str | None = None

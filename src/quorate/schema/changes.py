@@ -15,7 +15,7 @@ from quorate.schema.previews import Preview
 class ChangeResponse(Value, frozen=True, kw_only=True):
     """The response to a request that modifies the cluster.
 
-    `outcome` is `accepted` if the caller did not ask to wait until the change takes effect.
+    If the caller did not wait for the change to take effect, `outcome` is `accepted`.
     """
 
     id: str

@@ -182,8 +182,7 @@ class ResourceView(Value, frozen=True, kw_only=True):
 class ReplicaView(Value, frozen=True, kw_only=True):
     """The replica of a database or disk on one node.
 
-    While the cluster chooses a primary, `role` is `answered` if the replica has reported its replication position, and
-    `silent` if not.
+    During a primary election, `role` says whether the replica has reported its position: `answered` or `silent`.
     """
 
     node: str

@@ -12,7 +12,7 @@ from quorate.schema.objects import Freshness, ReasonView
 class PredictedStepView(Value, frozen=True, kw_only=True):
     """One predicted step for a group in a dry run.
 
-    `what` names the step: a placement decision such as `move`, or a start or stop of resources on the node `target`.
+    `what` is the kind of step, such as `move`. If the step starts or stops resources, `target` names their node.
     """
 
     group: str

@@ -1,8 +1,8 @@
 """Stops a process that the cluster did not start, such as a program that was started by hand.
 
-Built-in resource types signal such processes only through this module. The PID comes from an untrusted file. So callers
-first open a pidfd, then verify the process, and then stop it. The pidfd keeps a signal from hitting a later process
-with the same PID.
+Built-in resource types signal such processes only through this module. A PID read from a PID file cannot be trusted. So
+callers open a pidfd, verify that it refers to the expected program, and only then stop the process. The pidfd protects
+against PID reuse.
 """
 
 from __future__ import annotations

@@ -81,8 +81,8 @@ class Adoption(msgspec.Struct, frozen=True):
 class MembersDoNotFollow(ResourceFailed):
     """Raised by `online` if the new primary works, but too few synchronous standbys replicate from it.
 
-    The cluster then marks the standbys as out of sync, and calls `online` again without synchronous standbys. This step
-    lets the cluster rebuild them, because it never rebuilds a synchronous standby.
+    The cluster then marks the standbys as out of sync, which allows it to rebuild them. It also calls `online` again,
+    this time without synchronous standbys.
     """
 
 
@@ -159,10 +159,10 @@ class ReplicatedType(ResourceType):
 
     @abstractmethod
     async def fits(self) -> bool:
-        """Return False if the replica needs a rebuild, because it cannot catch up with its primary.
+        """Return True if this replica can catch up with its primary, or False if it needs a rebuild.
 
-        That is the case if the replica has diverged from the primary, if the primary has discarded changes that the
-        replica still needs, or if there is no usable data. If in doubt, return True.
+        A rebuild is needed if the replica has diverged from the primary, needs changes that the primary has discarded,
+        or has no usable data. If in doubt, return True.
         """
 
     @abstractmethod

@@ -68,7 +68,7 @@ class CannotComeOnlineHere(ResourceProblem):
 class MissingForNow(CannotComeOnlineHere):
     """Raised by `online` if something is missing that may reappear, such as an interface or a disk.
 
-    The host retries `online` for 5 s before the error counts.
+    Quorate retries `online` for 5 s, and then treats the error as CannotComeOnlineHere.
     """
 
 
@@ -210,12 +210,11 @@ class Context(Protocol):
         ...
 
     def suspect_failure(self, detail: str) -> None:
-        """Report a possible failure while the resource is online. Any task may call this.
+        """Report a possible failure, so that Quorate runs the health check `is_alive`. Any task may call this.
 
-        The host then calls `is_alive`. This is for types that detect failures themselves. If a type detects every
-        failure (`watches_itself` in the manifest), the host never calls `looks_alive`. If the resource is still
-        starting, the host calls `is_alive` as soon as it is online. If it is neither online nor starting, the report is
-        ignored.
+        If the resource is still starting, the check runs as soon as the resource is online. If it is neither starting
+        nor online, the report is ignored. A type that reports every failure itself can set `watches_itself` in its
+        manifest; Quorate then never polls `looks_alive`.
         """
         ...
 
@@ -292,25 +291,24 @@ class ResourceType(ABC):
     async def probe(self) -> str:
         """Detect whether the resource is already running on this node, although this instance did not start it.
 
-        Return a description of what is running, or "" if nothing is, or if that is unknown. The host calls `probe`
-        before the first `online` after the group was assigned to this node. `probe` delays a failover, so be quick,
-        check only this node, and start nothing. Parts on other machines are for `online` to detect
-        (`Context.report_found`). Raise CannotComeOnlineHere if it is impossible to tell whether a part is running. The
-        host then does not call `online`.
+        Return a description of what is running, or "" if nothing was found. Quorate calls `probe` before the first
+        `online` after the group was assigned to this node. `probe` delays a failover, so be quick, check only this
+        node, and start nothing. Let `online` detect parts on other machines (`Context.report_found`). To prevent the
+        start because the check was inconclusive, raise CannotComeOnlineHere.
         """
         return ""
 
     async def adopt(self) -> None:
         """Take over the already running resource that `probe` found, without a restart.
 
-        The host calls `adopt` instead of `online`, if the manifest has `can_adopt`.
+        Quorate calls `adopt` instead of `online` if the type's manifest sets `can_adopt`.
         """
         await self.online()
 
     async def end_found(self) -> None:
         """Stop the already running resource that `probe` found. Raise an error if it cannot be stopped.
 
-        After `end_found`, the host calls `online`.
+        Quorate then calls `online` to start the resource afresh.
         """
         return
 
@@ -373,17 +371,17 @@ class ResourceType(ABC):
         return
 
     async def looks_alive(self) -> bool:
-        """Return False if a quick health check finds a possible failure.
+        """Run a quick health check. Return False if the resource may have failed.
 
-        If in doubt, return False: the host then calls `is_alive` immediately.
+        If in doubt, return False: Quorate then immediately runs the thorough check, `is_alive`.
         """
         return await self.is_alive()
 
     @abstractmethod
     async def is_alive(self) -> bool:
-        """Return False only if a thorough health check shows that the resource has failed.
+        """Run a thorough health check. Return False only if the resource has certainly failed.
 
-        To give a reason, raise ResourceFailed instead. Its message appears in the resource's state.
+        To give a reason, raise ResourceFailed instead. The exception's message appears in the resource's state.
         """
 
     async def control(self, verb: str, body: Json) -> Json:

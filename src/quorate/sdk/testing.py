@@ -36,7 +36,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """The result of a test's calls: the node's state, the last return value or error, and what the type reported."""
+    """The result of calling a resource type in a test: the simulated node, the return value or error, and reports."""
 
     world: World
     answer: object = None
@@ -288,7 +288,7 @@ async def _add_checks(kind: type[ResourceType], properties: Mapping[str, Propert
 
 
 async def _survives_interruption(kind: type[ResourceType], properties: Mapping[str, PropertyValue]) -> bool:
-    """Return True if no program or address is left after a cancelled `online` and a `terminate`."""
+    """Cancel the type's `online` midway, then call `terminate`. Return True if nothing is left on the node."""
     context = MemoryContext(resolve_properties(kind.manifest, properties), World(stalls=True))
     instance = kind(context)
     await instance.open()

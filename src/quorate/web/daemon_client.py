@@ -1,6 +1,6 @@
 """The web console's client for the local Quorate daemon. Each request carries a user's session token.
 
-The `client` package does not fit here: it serves only one user per connection, and retries requests on other nodes.
+The console cannot use `quorate.client`, which serves one user per connection and retries requests on other nodes.
 """
 
 from __future__ import annotations

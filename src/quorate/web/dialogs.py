@@ -83,9 +83,10 @@ class DialogHandler:
         return self._page(session, summary, dialog, form, preview, problems, warnings, has_changed=has_changed)
 
     async def _preview(self, session: str, dialog: Dialog, query: Mapping[str, str]) -> ChangeResponse:
-        """Return the preview of the change. Raises RequestFailed with all validation errors.
+        """Request a dry run of the dialog's change. Raises RequestFailed with all validation errors.
 
-        An overlong `reason` field hides all other errors, so in that case repeat the request without the field.
+        If the user's `reason` text is too long, the API reports only that. A second request then finds the other
+        errors.
         """
         send = functools.partial(self._daemon.change, session, dialog.method, dialog.path, dialog.body, preview="true")
         try:

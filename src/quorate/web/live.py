@@ -94,9 +94,9 @@ class LiveUpdates:
             await asyncio.wait(tasks)
 
     async def _watch(self) -> None:
-        """Close the streams of expired sessions.
+        """Periodically close the event streams of expired sessions.
 
-        Also make pages reload while the daemon's data is stale, because no change events arrive then.
+        While the daemon's cache is stale, no change events arrive, so this loop also makes the open pages reload.
         """
         was_late = is_late = False
         while self._sessions:

@@ -1,7 +1,7 @@
-"""Rate-limits the console's API requests, so that each endpoint uses only a small part of the daemon's time.
+"""Rate-limits the web console's API requests, so that each endpoint uses only a small part of the daemon's time.
 
-In a large cluster, one request can take half a second. If the cluster changes constantly, the rate limit delays page
-updates by a few seconds. Occasional changes appear immediately.
+In a large cluster, one request can take half a second. The limit allows bursts, so pages normally update immediately.
+If the cluster changes constantly, page updates are delayed by a few seconds.
 """
 
 from __future__ import annotations

@@ -75,7 +75,7 @@ class StatusCache:
         return self._status
 
     def close(self) -> None:
-        """Cancel the fetch of changed groups."""
+        """Cancel the background task that fetches the status of changed groups."""
         if self._updating is not None:
             self._updating.cancel()
 

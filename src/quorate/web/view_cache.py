@@ -46,9 +46,9 @@ class ViewCache:
         self._timers: dict[ViewKey, asyncio.TimerHandle] = {}
 
     async def read(self, session: str, me: WhoAmI, path: str, kind: type[V], /, **query: str) -> V:
-        """Return an API response, from the cache if that is current or if the rate limit forbids a request.
+        """Return the API response for `path`. Fetch it again if the cached one is stale and the rate limit allows.
 
-        `me` supplies the current revision of the cluster database. May raise RequestFailed.
+        `me` is the latest `/v1/me` response, whose etcd revision reveals stale entries. May raise RequestFailed.
         """
         key = _key(path, query)
         entry = self._entries.get(key)
@@ -82,7 +82,7 @@ class ViewCache:
         return cast("V", entry.response.result())
 
     async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
-        """Return a possibly stale response, or None if the first fetch is slow or the latest fetch has failed."""
+        """Return the cached API response for `path`, even if stale. Return None if fetching it times out or fails."""
         try:
             async with asyncio.timeout(OPTIONAL_FETCH_TIMEOUT_S):
                 if (first := self._entries.get((path,))) is not None:

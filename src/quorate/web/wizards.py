@@ -121,7 +121,7 @@ class WizardPages:
     async def choose_quorum(
         self, session: str, summary: ClusterSummary, here: str, key: str, answers: Mapping[str, str]
     ) -> Response | None:
-        """Show the quorum choices, or the dialog for the choice `key`. Return None if there is no such choice."""
+        """Show the dialog for the quorum option `key`, or all options if `key` is empty. None if `key` is unknown."""
         nodes = len(summary.status.nodes)
         if not key:
             return self._show(

@@ -1,9 +1,8 @@
 """The protocol that tells a node's supervisor process (the sentinel) what to stop if the lease expires.
 
-A *handle* identifies a resource's process, address, systemd unit or file system (design §2). The process that manages
-the resource sends `Register` before starting such an object, and waits for permission. It sends `Release` once the
-object is gone. Both requests are idempotent, and each gets one `Answer` with the same `request_id`. Messages are JSON
-lines on a Unix stream socket.
+A *handle* identifies a resource's process, address, systemd unit or file system (design §2). A client sends `Register`
+before it creates such an object, and waits for permission. The client sends `Release` once the object is gone. Both
+requests are idempotent, and each gets one `Answer`. Messages are JSON lines on a Unix stream socket.
 
 A process handle names the init process of a PID namespace, so SIGKILL kills the whole namespace. To guard against PID
 reuse, open a pidfd, check the process's start time, and then signal through the pidfd.
@@ -82,7 +81,7 @@ class ReplicatedDiskHandle:
 
 @dataclass(frozen=True, slots=True)
 class OtherHandle:
-    """Identifies a resource with side effects, such as added routes, that only its own code can undo."""
+    """Identifies a resource that killing cannot clean up, for example an OCF agent that has added routes."""
 
     resource: str
 

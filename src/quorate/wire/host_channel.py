@@ -252,9 +252,9 @@ class ControlRequest(_Message, frozen=True, tag="control"):
 
 
 class FindRunningResource(_Message, frozen=True, tag="search"):
-    """Asks the resource host whether an OCF resource that should be offline here is running (decision 0208).
+    """Asks the resource host to check that an OCF resource is not running on this node (decision 0208).
 
-    The response body describes what is still running. The body is None if the OCF agent cannot be called now.
+    The response describes anything that is still running. Its body is None if the OCF agent cannot be called now.
     """
 
     request_id: int

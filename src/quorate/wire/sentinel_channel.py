@@ -39,7 +39,7 @@ class DaemonKeepalive:
 
 @dataclass(frozen=True, slots=True)
 class SetPeerAddresses:
-    """Tells the node's supervisor process, which sends the heartbeats, the addresses of all nodes.
+    """Gives the node's supervisor process the addresses of all nodes, so that it can send them heartbeats.
 
     `addresses` has one address per node and network. `fabric` has each node's network-independent address. `metrics`
     ranks the networks. `history_length` is how many recent heartbeats to report when a network path fails.
@@ -53,7 +53,7 @@ class SetPeerAddresses:
 
 @dataclass(frozen=True, slots=True)
 class SetHeartbeatTimings:
-    """Sends the heartbeat timings to the node's supervisor process, which sends the heartbeats.
+    """Tells the node's supervisor process which heartbeat intervals and timeouts to use.
 
     `timings` applies to peers in the same subnet. `peers` maps each node to its heartbeat interval and failure
     detection timeout, in milliseconds.
@@ -134,7 +134,7 @@ class RestartProcess:
 
 @dataclass(frozen=True, slots=True)
 class DumpState:
-    """Tells the node's supervisor to dump its state, to test before an upgrade that the new release loads it."""
+    """Tells the node's supervisor to save its state to a file, so that a new release can test loading it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -176,7 +176,7 @@ class EtcdClient:
     ) -> TxnResponse:
         """Execute an etcd transaction. Set `repeatable` if the transaction is safe to retry.
 
-        `timeout_s` covers all attempts. `attempt_s` is the timeout per attempt, but applies only if above the default.
+        `timeout_s` limits all attempts together. `attempt_s` can raise the timeout of a single attempt.
         """
         return await self._request(
             "KV/Txn", request, TxnResponse, timeout_s=timeout_s, repeatable=repeatable, attempt_s=attempt_s

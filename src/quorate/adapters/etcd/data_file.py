@@ -49,9 +49,9 @@ def read_applied_index(data_dir: Path) -> int:
 
 
 def has_mismatched_wal(data_dir: Path, member: str = "") -> bool:
-    """Return True if etcd's data file has applied Raft entries that the WAL lacks. etcd would then skip new ones.
+    """Return True if etcd's database file is ahead of its WAL, which would make etcd skip new Raft entries.
 
-    If `member` is given, also return True if the WAL has no entries and belongs to a different member ID.
+    If `member` is given, also return True for an empty WAL that belongs to a different member ID.
     """
     try:
         end = read_wal_end(data_dir)

@@ -1,7 +1,7 @@
-"""Query the peer port of an etcd member (with mutual TLS) for its liveness and its member list.
+"""Query the peer port of an etcd member over mutual TLS, for the member's liveness and etcd's member list.
 
-The member list may be stale, so decisions must not rely on it. A witness host is a machine that runs only a
-tie-breaking etcd member. While that member is down, the host responds on the peer port with a `WitnessStatus`.
+The member list may be stale, so decisions must not rely on it. A witness host, which runs only a tie-breaking etcd
+member, responds even while its member is down. The response is then a `WitnessStatus`.
 """
 
 from __future__ import annotations

@@ -80,7 +80,7 @@ class EtcdStore:
     def note_position(self, position: StorePosition) -> None:
         """Record a revision that etcd is known to have reached, so that a lagging watch can be detected.
 
-        Revisions of another generation (the etcd cluster before or after a restore) are ignored.
+        The call is ignored if `position` belongs to another etcd cluster, such as the one before a restore.
         """
         if position.generation == self.generation:
             self._known_revision = max(self._known_revision, position.revision)
@@ -207,7 +207,7 @@ MAX_INLINE_DECODE_KEYS = 5000
 
 
 def _items(txn_response: TxnResponse) -> tuple[KeyValue, ...]:
-    """Return the keys of a response, sorted and deduplicated, because ranges may overlap."""
+    """Return the key-value pairs in an etcd response, sorted by key and without duplicates."""
     found: dict[str, KeyValue] = {}
     for op in txn_response.responses:
         if op.response_range is not None:
@@ -218,7 +218,7 @@ def _items(txn_response: TxnResponse) -> tuple[KeyValue, ...]:
 
 
 def _store_error(error: EtcdError, *, default_error: type[StoreError]) -> StoreError:
-    """Translate a client error to a `Store` error. Use `default_error` if the outcome is uncertain."""
+    """Convert an etcd client error to a StoreError. Use `default_error` if etcd may have executed the request."""
     if isinstance(error, Refused):
         if error.alarm is not None:
             return StoreAlarm(error.alarm)

@@ -56,10 +56,10 @@ def read_wal_end(data_dir: Path) -> RaftLogPosition | None:
 
 
 def has_wrong_member_id(end: RaftLogPosition | None, member: str) -> bool:
-    """Return True if the WAL has no Raft entry and belongs to an etcd member ID other than `member` (hex).
+    """Return True if an empty WAL was created for an etcd member ID other than the expected `member` (hex).
 
-    This happens if a joining member got its ID from a peer with a stale member list. The joining member then never
-    receives entries.
+    `end` is the result of `read_wal_end`. A joining member can get a wrong ID from a peer with a stale member list, and
+    then never receives Raft entries.
     """
     return end is not None and end.member != member and not end.last_entry
 

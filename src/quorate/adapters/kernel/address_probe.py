@@ -160,7 +160,7 @@ class _PacketSocket:
 
     @contextmanager
     def watch_claims(self, address: str, ignored: Collection[str]) -> Iterator[asyncio.Future[bytes]]:
-        """Yield a future for the MAC address of the next machine that claims the address."""
+        """Yield a future that resolves to the MAC address of the next machine that claims the IP `address`."""
         claim: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
         address = format_address(pack_address(address))
         self._claims[address][claim] = ignored

@@ -1,7 +1,7 @@
 """Configure the IP addresses and routes that carry etcd traffic between nodes, over netlink (design §3).
 
-Each node has one such address, its fabric address, on the loopback interface. Each node also has a host route to every
-other node's fabric address. Standard library only: the sentinel (the node's supervisor process) loads this module.
+Each node has one address for etcd on its loopback interface, and a host route to the etcd address of every other node.
+Use only the standard library here, because the node's supervisor process loads this module.
 """
 
 from __future__ import annotations

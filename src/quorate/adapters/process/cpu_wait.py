@@ -31,7 +31,7 @@ class _ThreadTimes:
 class CpuWaitMeter:
     """Measures how long one process has waited for a CPU.
 
-    Call `total_s` regularly: a wait that is still in progress is measured only from the first call made during it.
+    Call `total_s` regularly: an ongoing wait counts only from the first call that observes it.
     """
 
     def __init__(self, pid: int) -> None:

@@ -1,8 +1,8 @@
-"""The guard process: a Perl script that kills a resource's cgroup if the resource's manager process dies.
+"""The guard process: a Perl script that kills a resource's cgroup if the process that manages the resource dies.
 
-The guard runs outside the cgroup. It waits for EOF on a pipe that only the manager process holds open (decision 0206).
+The guard runs outside the cgroup, and waits for EOF on a pipe from the managing process (decision 0206).
 
-The guard also keeps a mount namespace alive in which systemd-logind is hidden. Otherwise `su`, `runuser` and `sudo`
+The guard also holds a mount namespace for the resource, in which systemd-logind is hidden. Otherwise `su` and `sudo`
 would open a login session, and systemd would move the resource's processes out of the cgroup (pam_systemd(8)).
 """
 

@@ -142,7 +142,7 @@ class _Helper:
         return KILL_RETRY_INTERVAL_S
 
     def _report_losses(self) -> float:
-        """Periodically report how much output was dropped. Return seconds until the next report."""
+        """Periodically report how much program output was dropped. Return the seconds until the next report."""
         now_s = time.monotonic()
         if now_s - self._losses_reported_s >= RATE_LIMIT_PERIOD_S:
             self._losses_reported_s = now_s

@@ -113,7 +113,7 @@ class ForkServerClient:
         os.close(self._handle)
 
     def close(self) -> None:
-        """Kill the helper process, and drop the unsent requests."""
+        """Kill the fork server, and drop the unsent requests."""
         if self._restart_timer is not None:
             self._restart_timer.cancel()
         else:

@@ -1,7 +1,7 @@
 """The init process (PID 1) of a sandbox, which is the PID namespace of one resource's programs.
 
-Init reaps all processes in the sandbox, and reports their exit statuses to the process that manages the resource. If
-that process exits, a parent-death signal kills init.
+Init reaps all processes in the sandbox, and reports their exit statuses to the resource's manager process. If the
+manager process exits, a parent-death signal kills init.
 
 When init exits, the kernel kills all other processes in the namespace. So init's exit proves that the sandbox is empty.
 
@@ -41,8 +41,8 @@ def sandbox_clone_flags() -> int:
 def fork_init_process(flags: int, cgroup: str, wake: int, status: int) -> None:
     """Fork the init process (PID 1) of a new sandbox, with the CLONE_NEW* `flags`.
 
-    With `cgroup`, the child runs `guard_process` instead of init. The descriptors `wake` and `status` become its stdin
-    and stdout. Two lines are written to `status`: the PID (0 if the fork failed), then `ready` or an error message.
+    If `cgroup` is set, the child instead kills that cgroup when the caller dies. `wake` and `status` become the child's
+    stdin and stdout. `status` gets two lines: the child's PID or 0, and then `ready` or an error message.
     """
     user, group = os.geteuid(), os.getegid()
     try:

@@ -158,7 +158,7 @@ class Launcher:
     """
 
     def __init__(self, lease: Path | None = None, spare_ttl_s: float = SPARE_SANDBOX_TTL_S) -> None:
-        """Start the fork server. It reads the node's lease from the file `lease`, and kills all programs on expiry.
+        """Start the fork server, which kills all programs when the node's lease in the file `lease` expires.
 
         Sandboxes that `prepare` created in advance are discarded if they stay unused for `spare_ttl_s`.
         """
@@ -246,9 +246,9 @@ class Launcher:
     async def launch(
         self, launch: LaunchSpec, register: RegisterSandboxCallback, on_line: Callable[[str], None] = lambda _: None
     ) -> SandboxedProcess:
-        """Start a program, and return once it is running.
+        """Start a program in a new sandbox, and return once it is running. `register` is called with the sandbox first.
 
-        `on_line` gets each output line, unless the output goes to a file. Raises LaunchFailed, and the errors of
+        `on_line` gets each output line, unless the output goes to a file. Raises LaunchFailed, or any exception from
         `register`. After an error, no process is left.
         """
         request = _build_start_request(launch)
@@ -393,7 +393,7 @@ class _ProgramOutput:
         self._log.ended.add_done_callback(lambda _: self._check_end())
 
     def _check_end(self) -> None:
-        """Close the pipes if the program's output is at EOF. Otherwise keep them open for the next reader process."""
+        """Close the pipes if the program's output is at EOF. Otherwise keep them open for a restarted log helper."""
         if self.ended.done():
             return
         poll = select.poll()

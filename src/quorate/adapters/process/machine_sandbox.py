@@ -2,8 +2,8 @@
 
 The processes use the machine's PIDs, so PID files are valid, and resource agents can see processes outside the sandbox.
 
-The kernel does not kill a cgroup when its creator dies. So `guard_process` kills the cgroup if the process that manages
-the resource dies. If the node's supervisor process dies, systemd kills the cgroup.
+A cgroup outlives its creator. So a helper, `guard_process`, kills the cgroup's processes if the process that manages
+the resource dies. If Quorate's main process on the node dies, systemd kills them.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -39,7 +39,7 @@ MAX_EXIT_POLL_INTERVAL_S: Final = 0.1
 
 
 class CgroupSandbox(Sandbox):
-    """A sandbox that is a cgroup instead of a PID namespace. `pid` identifies the process that guards the cgroup."""
+    """A sandbox that is a cgroup instead of a PID namespace. `pid` is the PID of its cleanup helper process."""
 
     def __init__(self, helper: ForkServerClient, pid: int, guard_input: int, directory: Path) -> None:
         self._events = os.open(directory / "cgroup.events", os.O_RDONLY | os.O_CLOEXEC)

@@ -143,7 +143,7 @@ class OutputWriter:
 
     @contextlib.contextmanager
     def _open_location(self) -> Iterator[FileLocation]:
-        """Yield the log file's location. Act as the program's user if non-root users can change the path."""
+        """Open the log file's directory for a `with` block, as the program's user unless only root controls it."""
         if self._account is None or self._is_guarded():
             with locate_file(self._path) as location:
                 yield location
@@ -162,7 +162,7 @@ class OutputWriter:
             raise UnsafePath(f"{why}; make that user the owner of the file and its directory") from problem
 
     def _is_guarded(self) -> bool:
-        """Return True if only root can change what the path resolves to."""
+        """Return True if only root can redirect the log file's path, for example with a symlink."""
         try:
             with locate_file(self._path) as location:
                 return location.guarded
@@ -182,7 +182,7 @@ class OutputWriter:
         self._dropped_bytes += len(data) - written
 
     def _allowed_bytes(self, data: bytes) -> int:
-        """Return how many bytes of `data` the rate limit allows now, and count those lines against the limit."""
+        """Return how many bytes of `data` the log's rate limit allows now, and update the line count."""
         end = 0
         while self._lines < MAX_LINES_PER_PERIOD:
             line_end = data.find(b"\n", end)

@@ -105,7 +105,7 @@ def start_program(
 def start_program_in_cgroup(
     request: StartProgram, namespaces: SandboxNamespaces, guard: int, status: int, report: int, output: int
 ) -> None:
-    """Start a program in a sandbox that is a cgroup. `guard` is the pidfd of the sandbox's `guard_process`.
+    """Start a program in a cgroup-based sandbox. `guard` is the pidfd of the process that watches the cgroup.
 
     The pipe `report` gets the program's PID and any start error. The pipe `status` gets the PID and exit status when
     the program exits. May raise OSError.
@@ -131,7 +131,7 @@ def start_program_below_subreaper(
 ) -> None:
     """Start a program as the child of a new subreaper, in a sandbox without namespaces. May raise OSError.
 
-    The pipe `report` gets the program's PID and any start error. The pipe `status` gets the exit statuses.
+    The pipe `report` gets the program's PID and any start error. The pipe `status` gets each child's exit status.
     """
 
     def fork_and_reap() -> None:
@@ -177,7 +177,7 @@ def send_signals(request: SendSignals, namespaces: SandboxNamespaces, init_proce
 
 
 def _exec_program(request: StartProgram, wake: int | None, report: int, output: int, dies_with: int = 0) -> NoReturn:
-    """Set up this process and exec the program. On failure, write the operation and the error to `report`."""
+    """Set up this process and exec the program. On failure, write the failed step and error to the pipe `report`."""
     step = ""
 
     def do_step(name: str, action: Callable[[], object]) -> None:
@@ -230,7 +230,7 @@ def _exec_program(request: StartProgram, wake: int | None, report: int, output: 
 
 
 def _wake_init_process(wake: int | None) -> None:
-    """Wait until this process is reparented to init, then tell init to reap it."""
+    """Wait until the sandbox's init process is this process's parent, then notify init through the pipe `wake`."""
     if wake is None:
         return  # a machine sandbox has no init process
     while os.getppid() != 1:  # the parent exits right away, and normally already has
@@ -256,7 +256,7 @@ def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
 
 
 def _interpreter_problem(script: str, problem: OSError) -> str:
-    """Explain why a script's #! interpreter cannot run, which exec's error does not reveal. Return "" if unknown."""
+    """Return why exec could not run the #! interpreter of `script`, or "" if the cause is unknown."""
     with contextlib.suppress(OSError), Path(script).open("rb") as file:
         line = file.readline(MAX_SHEBANG_BYTES)
         if problem.errno == errno.ENOEXEC and not line.startswith(b"\x7fELF"):

@@ -1,8 +1,8 @@
-"""Requests to the fork server (`helper`) that starts the programs of resources.
+"""Requests to the fork server, a helper process that starts the programs of resources.
 
-A request is one JSON packet with attached file descriptors. Results come only through the attached pipes, so the sender
-can abandon a request at any time. If a pipe closes without a result, the fork server has exited, and the request can be
-retried.
+A request is one JSON packet with attached file descriptors. Results come back only through attached pipes, so the
+sender can abandon a request at any time. If a pipe closes without a result, the fork server has exited, and the request
+can be retried.
 """
 
 from __future__ import annotations
@@ -40,10 +40,9 @@ class AdoptSandbox:
 
 @dataclass(frozen=True, slots=True)
 class StartProgram:
-    """A request to start a program in a sandbox.
+    """A request that the fork server start a program in a sandbox.
 
-    Three pipes are attached. The first wakes the sandbox's init process, or gets the exit status if the sandbox has no
-    PID namespace. The second gets the PID or start error. The third gets the program's output.
+    Attached pipes: one to monitor the program's exit, one for its PID or start error, and one for its output.
     """
 
     sandbox: int

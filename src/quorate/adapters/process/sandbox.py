@@ -124,7 +124,7 @@ class Sandbox:
             self._report_if_empty()
 
     def send_signals(self, target: int, *signals: int) -> None:
-        """Signal processes of the sandbox. `target` is the `pid` argument of kill(2), as seen inside it."""
+        """Send signals to processes in the sandbox. `target` is as in kill(2), using the sandbox's own PIDs."""
         if self.running:
             self._helper.send(SendSignals(self.pid, target, list(signals)), ())
 

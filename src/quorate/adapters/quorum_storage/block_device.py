@@ -38,8 +38,8 @@ CLAIM_ID_MODULUS: Final = 1 << 12
 class ReservationKey(LocalValue):
     """A 64-bit SCSI reservation key, which shows which node holds the quorum disk.
 
-    The fields are a 16-bit cluster hash, a 20-bit node number, a 12-bit `start` and a 16-bit renewal counter. `start`
-    is chosen at random each time a node takes the disk. Node number 0 means that the disk was released.
+    The fields are a 16-bit cluster hash, a 20-bit node number, a 12-bit random claim ID (`start`) and a 16-bit renewal
+    counter. Node number 0 means that the disk was released.
     """
 
     cluster: int
@@ -62,7 +62,7 @@ class ReservationKey(LocalValue):
         return ReservationKey(self.cluster, self.node, self.start, (self.renewal + 1) % RENEWAL_COUNTER_MODULUS)
 
     def as_released(self) -> ReservationKey:
-        """Return the reservation key that marks the disk as released. It is nonzero, because SCSI reads 0 as no key."""
+        """Return the key that marks the disk as released. It is never 0, which means "no key" in SCSI."""
         return ReservationKey(self.cluster, 0, self.start, self.renewal or 1)
 
     def is_same_claim(self, other: ReservationKey) -> bool:
@@ -245,7 +245,7 @@ class BlockDeviceStorage:
     def release_control(self, key: ReservationKey, *, permanently: bool) -> None:
         """Unmount the quorum disk. If `key` still holds the reservation, let other nodes take over immediately.
 
-        `key` is compared without its renewal counter, because a renewal that timed out may still have been executed.
+        The renewal counter in `key` may be stale, and is ignored: a renewal that timed out may still have succeeded.
         """
         held = None
         with contextlib.suppress(OSError, ScsiError):
@@ -314,7 +314,7 @@ class ReservedDevice:
 
 
 def _parse_record(block: bytes) -> tuple[StorageClaim, bool] | None:
-    """Parse the record of the disk's holder. Return None if it was never written. May raise ClaimRefused."""
+    """Decode the block that names the disk's holder; None if it is blank. May raise ClaimRefused."""
     try:
         return claim_block.decode(block)
     except claim_block.CorruptClaimBlock as problem:

@@ -1,6 +1,6 @@
-"""Serialize the claim (the record of which node holds the quorum storage) as one checksummed disk sector.
+"""Serialize the claim, which records the node that holds the tie-breaker disk or directory, as one sector.
 
-The sector is overwritten in place, which is not atomic on all storage. So a reader that gets a checksum error must
+The sector is overwritten in place, which is not atomic on all storage. So a reader that finds a wrong checksum must
 retry before it treats the sector as corrupt.
 """
 

@@ -214,7 +214,7 @@ class DirectoryStorage:
     def write_claim(self, claim: StorageClaim, *, yielded: bool, is_first: bool = False) -> None:
         """Write and fsync the file that records the holder of the quorum storage. May raise OSError.
 
-        The file is created only if `is_first` is True. Later, a missing file may mean that the storage is unmounted.
+        Only `is_first` allows creating the file, because a missing file may mean that the storage is unmounted.
         """
         flags = os.O_RDWR | os.O_NOFOLLOW | os.O_CLOEXEC | (os.O_CREAT if is_first else 0)
         descriptor = os.open(self.path / "claim", flags, 0o600)

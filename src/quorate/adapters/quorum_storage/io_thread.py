@@ -22,7 +22,7 @@ class StorageIoThread:
     def __init__(
         self, name: str, timeout_s: float, expected_errors: tuple[type[Exception], ...] = (ClaimRefused,)
     ) -> None:
-        """`timeout_s` applies per operation. Exceptions not in `expected_errors` become StorageLost."""
+        """`timeout_s` limits each operation. Errors other than `expected_errors` are raised as StorageLost."""
         self._name = name
         self._timeout_s = timeout_s
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="quorum-storage")

@@ -100,9 +100,9 @@ def build_read_keys_command() -> bytes:
 def build_reserve_out_command(
     action: ServiceAction, key: int, new_key: int, reservation_type: ReservationType
 ) -> tuple[bytes, bytes]:
-    """Return the command that changes keys or the reservation (PERSISTENT RESERVE OUT), and its parameters.
+    """Return the PERSISTENT RESERVE OUT command for `action`, and its parameter list.
 
-    `key` is the key of this node. `new_key` is the key to register or to preempt.
+    `key` is this node's reservation key. `new_key` is the key to register or, for a preemption, the key to remove.
     """
     parameters = struct.pack(">QQ8x", key, new_key)
     return struct.pack(">BBB2xIB", _OUT, action, reservation_type, len(parameters), 0), parameters

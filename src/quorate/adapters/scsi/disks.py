@@ -183,13 +183,13 @@ class MultipathdClient:
         self._send_command(f"fail path {path}")
 
     def enable(self, path: str) -> None:
-        """Let multipathd use and check this path again. Do nothing unless `disable` was called for it."""
+        """Reinstate a multipath path that `disable` has failed. Do nothing for any other path."""
         if (self._markers / path).exists():
             self._send_command(f"reinstate path {path}")
             (self._markers / path).unlink(missing_ok=True)
 
     def _send_command(self, command: str) -> None:
-        """Send a command. Messages in both directions are a length and a NUL-terminated string."""
+        """Send a command to multipathd. Requests and replies consist of a length and a NUL-terminated string."""
         with socket.socket(socket.AF_UNIX) as link:
             link.settimeout(self._timeout_s)
             link.connect(self._address)

@@ -73,7 +73,7 @@ class ReservationClient:
             self._send(ServiceAction.PREEMPT, key, victim)
 
     def preempt_without_abort(self, key: int, previous_key: int) -> None:
-        """Move the SCSI reservation here from another multipath path of this node, without aborting commands."""
+        """Take the SCSI reservation from `previous_key` for `key`, without aborting outstanding commands."""
         self._send(ServiceAction.PREEMPT, key, previous_key)
 
     def _send(self, action: ServiceAction, key: int, new_key: int) -> None:

@@ -50,8 +50,8 @@ class _Header(ctypes.Structure):
 class SgDevice:
     """Sends SCSI commands to a block device with the SG_IO ioctl.
 
-    Raises OSError if the device cannot be opened, or if a command did not reach it. With `exclusive` (O_EXCL), the open
-    fails while this machine uses the device or a partition, and nobody can mount it until it is closed.
+    Raises OSError if the device cannot be opened or reached. `exclusive` opens the device with O_EXCL, which fails if
+    the device is in use and prevents mounts while the device is open.
     """
 
     def __init__(self, device: Path, *, timeout_s: float, exclusive: bool = False) -> None:

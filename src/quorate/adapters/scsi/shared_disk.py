@@ -4,7 +4,7 @@ A multipath disk accepts writes from every path with a registered key. Three rul
 
 1. A new owner removes all other keys before it writes.
 2. To add a path while using the disk, a node first disables I/O on that path, and then registers its key there.
-3. The node re-enables the path only if it still holds the reservation. Any later owner removes that key as well.
+3. The node re-enables that path only if the node still holds the reservation.
 """
 
 from __future__ import annotations
@@ -50,8 +50,8 @@ class SharedDisk:
     def take(self, key: int, previous: int) -> None:
         """Register `key` and take the SCSI reservation. `previous` is the key to preempt, or 0 for none.
 
-        Nothing on this node may write to the disk until this call returns. If another node wins the reservation, this
-        call unregisters `key` and raises ReservationConflict.
+        This node must not write to the disk before this call returns. If another node wins the reservation, this call
+        unregisters `key` and raises ReservationConflict.
         """
         self._on_each(lambda path: path.register(key))
         with contextlib.suppress(ReservationConflict):
@@ -148,7 +148,7 @@ class SharedDisk:
         raise next(reversed(self._failed.values()), OSError("the disk has no path"))
 
     def _on_registered(self, step: Callable[[ReservationClient], None]) -> None:
-        """Run `step` on the first I/O path whose key the disk accepts. Raises ReservationConflict if there is none."""
+        """Try `step` on each I/O path until the disk accepts it. Raise ReservationConflict if it never does."""
         for path in self._working():
             with contextlib.suppress(OSError, ScsiError):
                 self._on_any(step, [path])

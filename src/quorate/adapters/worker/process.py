@@ -113,7 +113,7 @@ class WorkerProcess:
         return process, ours
 
     async def _keep_process(self, descriptor: int) -> Problem:
-        """Run the worker process until this task is cancelled. If it exits earlier, return the reason."""
+        """Start the worker process and wait for it to exit, then return why it exited. Cancellation kills it."""
         numbers = map(str, (descriptor, self._limits.nice, self._limits.memory_mib << 20))
         argv = ("setpriv", "--pdeathsig", "KILL", "--", *python_module_argv(program.__name__, self._name, *numbers))
         try:

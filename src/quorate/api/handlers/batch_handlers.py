@@ -84,7 +84,7 @@ class _BatchedCall(ApiCall[Any]):
     async def run_change(
         self, command: Command, until: ConditionFactory | None = until_committed, *, steady: bool = False
     ) -> ChangeResponse:
-        """Collect the command in `parts` instead of committing it."""
+        """Add the command to the batch instead of committing it, and return a placeholder response."""
         del steady
         self.parts.append(_BatchItem(command, until, str(UUID(bytes=self.context.entropy(16), version=4))))
         return ChangeResponse(id="", name="", changed=False, outcome="noted")
@@ -240,8 +240,8 @@ def _with_change_index(number: int, problems: Iterable[Problem]) -> list[Problem
 def _all_met(view: ClusterView, parts: list[_BatchItem], done: list[ChangeResult]) -> WaitCondition:
     """Return a wait condition that is met when every change in a batch has taken effect.
 
-    `done` holds the changes' results, and is incomplete if the client resent an already committed batch. In that case,
-    the condition finds groups by name, and reports changes to other objects as pending.
+    `done` holds the result of each change in `parts`. Results are missing if the client resent a batch that was already
+    committed. Then only changes to groups can be tracked, and waiting for any other object never succeeds.
     """
     if len(done) != len(parts):
         parts = [part for part in parts if part.until not in {None, until_committed}]

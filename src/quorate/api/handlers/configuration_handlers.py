@@ -122,9 +122,9 @@ async def _plan_and_commit(
 
 
 async def _already_running(call: ApiCall[ConfigurationRequest], wanted: Configuration) -> dict[str, RunningProbeResult]:
-    """Find the nodes on which each new resource in a configuration file already runs. The keys are `GROUP/NAME`.
+    """For each new resource in a configuration file, find the nodes on which it already runs.
 
-    Groups that will stay offline are skipped: a cluster that the user is migrating from may still run them.
+    The keys are `GROUP/NAME`. Offline groups are skipped, because a previous cluster may still run their services.
     """
     view, found = call.context.view, dict[str, RunningProbeResult]()
     for group_name, group in wanted.groups.items():

@@ -77,13 +77,13 @@ class _Reader:
         self.warnings: list[Problem] = []
 
     def with_current_names(self, owner: str, values: Mapping[str, Any], path: str) -> dict[str, Any]:
-        """Replace deprecated property names with current ones, and warn. If both names are given, keep both."""
+        """Rename the deprecated properties in `values`, with a warning. Skip any whose new name is also present."""
         self.warnings += deprecation_warnings(owner, values, path)
         names = {key: current_property_name(owner, key) for key in values}
         return {key if name in values else name: values[key] for key, name in names.items()}
 
     def maps(self, section: object, path: str) -> list[tuple[str, dict[str, Any], str]]:
-        """Return the name, content and path of each object in a section. An empty object is an empty dict."""
+        """Return (name, settings, path) for each object in a section of the configuration file."""
         if not isinstance(section, dict | None):
             self._expected(path, "the names of objects, each with a colon")
             return []

@@ -52,7 +52,7 @@ async def run_preflight(call: ApiCall[ResourcePreflightRequest]) -> ResourcePref
 async def check_properties(
     call: ApiCall[Any], type_name: str, given: Mapping[str, PropertyValue], current: ResourceSpec | None
 ) -> list[Problem]:
-    """Validate a resource's new properties on its possible owners, if the resource type has such a check."""
+    """Have a resource's possible owners test its new property values, if the resource type requires that."""
     view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
     if (
         manifest is None
@@ -68,7 +68,7 @@ async def check_properties(
 
 
 async def check_disks(call: ApiCall[Any], new: ResourcePreflightRequest) -> list[Problem]:
-    """Return the preflight errors of a new DRBD resource, whose first start would write to its backing disks."""
+    """Check the backing disks of a new DRBD resource on both nodes, and return the errors that they report."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.is_pair or len(new.possible_owners) != 2:
         return []
@@ -112,10 +112,10 @@ async def _query_nodes(
 async def check_systemd_unit(
     call: ApiCall[Any], new: ResourcePreflightRequest, violations: Sequence[Problem] = ()
 ) -> Sequence[Problem]:
-    """Check that at least one possible owner has a usable systemd unit for a new resource.
+    """Check that the systemd unit of a new resource is usable on at least one possible owner.
 
-    `violations` are the problems that this node has already found. Return an error if no owner has the unit, otherwise
-    `violations`. The check is skipped if `violations` has errors, or if it is empty and any node may be the owner.
+    Return an error if no owner can use the unit. Otherwise return `violations`, the problems already found locally. The
+    owners are queried only if `violations` has warnings but no errors, or is empty and the request names the owners.
     """
     unit = unit_name_of_type(new.type)
     if not unit or has_errors(violations) or not (violations or new.possible_owners):
@@ -133,7 +133,7 @@ async def check_systemd_unit(
 
 
 async def find_already_running(call: ApiCall[Any], new: ResourcePreflightRequest) -> RunningProbeResult:
-    """Return the nodes on which a new resource already runs. Skip resource types that may run on several nodes."""
+    """Return the nodes on which a new resource's service already runs, if a second instance would endanger data."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.must_not_run_twice:
         return RunningProbeResult()

@@ -118,7 +118,7 @@ class ApiServer:
     async def listen_for_cluster(self, endpoints: Iterable[tuple[str, int]], certificate: Path, key: Path) -> None:
         """Listen on the cluster's virtual IPs, with the certificate that all nodes share. May raise OSError.
 
-        The node binds each IP before owning it, so clients are served as soon as the IP moves to this node.
+        The node binds each IP in advance, so that clients are served as soon as the IP moves to this node.
         """
         if self._config is None or self._paths is None or self._unauthenticated is None:
             return
@@ -270,9 +270,9 @@ class ApiServer:
 
 
 def _unix_listener(path: Path) -> socket.socket:
-    """Return a Unix socket that only root can open.
+    """Create a Unix socket at `path` that only root can open.
 
-    A stale socket from an earlier daemon is replaced. Any other kind of file at this path is left alone.
+    A stale socket from an earlier daemon is replaced. Any other kind of file at `path` is left alone.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
     with contextlib.suppress(FileNotFoundError):

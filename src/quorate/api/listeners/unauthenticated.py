@@ -124,7 +124,7 @@ def tcp_listener(
 
 
 class _TlsTransport(_SSLProtocolTransport):
-    """A TLS transport that is safe to close twice. In Python 3.11.2, a second close makes `abort` fail."""
+    """A TLS transport that ignores a second `close`, which in Python 3.11.2 would break `abort`."""
 
     @override
     def close(self) -> None:

@@ -194,7 +194,7 @@ def _schemas_of(kinds: Iterable[type[Value]]) -> Json:
 
 
 def _with_named_value(schemas: Json) -> Json:
-    """Factor the type of property values out into a named schema, because many types use it."""
+    """Return `schemas` with each inline copy of the `PropertyValue` schema replaced by a `$ref`."""
     value = msgspec.json.schema(PropertyValue)
 
     def named(part: object) -> Any:  # noqa: ANN401 - JSON is what it is

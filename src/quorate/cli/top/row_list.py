@@ -60,7 +60,7 @@ class RowList(ScrollView, can_focus=True):
         return row if row is not None and row.kind is not None else None
 
     def show(self, rows: Sequence[Row], *, from_above: bool = False) -> None:
-        """Replace all rows and keep the selection. With `from_above`, select the first row instead."""
+        """Replace all rows. Keep the selection, or select the first row if `from_above` is True."""
         previous, was_at = self.selected, self._at - round(self.scroll_y)
         self._rows = rows
         if from_above:

@@ -165,7 +165,7 @@ def _read(data: bytes, types: TypeCatalogue) -> tuple[Backup, BackupContents, li
 
 
 def _other_nodes_up_problems(context: Context) -> list[Problem]:
-    """Return an error if other nodes are up. The user must then confirm the restore with `--yes`."""
+    """Return an error if other nodes are up, so that the user must confirm the restore with `--yes`."""
     others = [node_name(context.view, node) for node in sorted(context.view.authority.up()) if node != context.node]
     return [error("cluster_node_up", where="cluster", override="--yes", nodes=", ".join(others))] if others else []
 
@@ -189,7 +189,7 @@ def _was_stopped(view: ClusterView, group: str, previous: GroupIntent) -> bool:
 async def _take_offline(
     context: Context, previous: list[tuple[GroupSpec, GroupIntent]], author: str, reason: str
 ) -> None:
-    """Stop the groups listed in `previous`. If any stop fails, revert every group's desired state."""
+    """Stop the groups in `previous`. If a stop fails, restore the desired states listed there."""
     try:
         for group, _ in previous:
             await _stop(context, group, new_change_context(context, author, reason))
@@ -239,9 +239,9 @@ def _checkpoint_warnings(view: ClusterView, wanted: BackupContents, *, same_clus
 
 
 async def _restore_checkpoint_files(context: Context, wanted: BackupContents, *, same_cluster: bool) -> None:
-    """Write the backup's checkpoint files to the store, for each resource that differs from the backup.
+    """Restore the saved files (checkpoints) of each resource that differs from the backup.
 
-    May raise TemporarilyRefused or Refused.
+    The files are written to etcd. May raise TemporarilyRefused or Refused.
     """
     for spec, point in _checkpoints_to_restore(context.view, wanted):
         state = wanted.saved.get((spec.id, point.id))

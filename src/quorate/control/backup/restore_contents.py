@@ -181,7 +181,7 @@ def translate_node_numbers(
 def _renumber_nodes(
     wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str], problems: list[Problem]
 ) -> None:
-    """Renumber the backup's nodes. If two get the same number, an explicit mapping by the user wins."""
+    """Apply `numbers` to the backup's nodes. If two nodes collide, keep the one that the user has mapped."""
     kept = dict[int, NodeSpec]()
     for spec in sorted(wanted.nodes, key=lambda spec: spec.name.casefold() not in mapped):
         if spec.node in numbers and numbers[spec.node] not in kept:
@@ -199,7 +199,7 @@ def _renumber_nodes(
 def _renumber_fence_plugs(
     wanted: BackupContents, numbers: Mapping[int, int], names: Mapping[int, str], problems: list[Problem]
 ) -> None:
-    """Renumber the nodes in each fence device's plug map. Drop unknown nodes, and devices left without any."""
+    """Renumber the nodes in each fence device's plug map. Drop unknown nodes, then devices with no nodes."""
     for key, device in list(wanted.fences.items()):
         nodes = tuple(int(node) for node in device.plugs)
         plugs = {str(numbers[node]): device.plugs[str(node)] for node in nodes if node in numbers}
@@ -282,9 +282,9 @@ def _require(is_valid: bool, key: str, what: str) -> None:
 
 
 def _checked_id(key: str, prefix: str, own: str) -> str:
-    """Return the object id `own` after checking that it is well-formed and matches the store key.
+    """Return the object id `own`. Raise CorruptData if the id is malformed, or `key` is not `prefix + own`.
 
-    Raises CorruptData otherwise. The check is needed because ids are used to build other keys.
+    The check is needed because a restore builds other etcd keys from the id.
     """
     if key != prefix + own or not _ID.fullmatch(own):
         raise CorruptData(key, f"it contains the record of {own!r}")

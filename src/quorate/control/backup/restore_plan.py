@@ -282,7 +282,7 @@ def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: Backup
 
 
 def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
-    """Return a change set for each group set that differs from the backup. Its groups need not stop."""
+    """Return the changes that restore each group set that differs from the backup."""
     found = []
     kept_names = {keys.name_index_key("set", spec.name) for spec in wanted.sets.values()}
     for own in sorted({*wanted.sets, *view.sets}):
@@ -320,7 +320,7 @@ def _changed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreCha
 
 
 def _removed_types(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
-    """Return change sets that unregister the resource types that the backup neither contains nor uses."""
+    """Return change sets that unregister custom resource types that are absent from the backup."""
     kept = wanted.types.keys() | {spec.type for spec in wanted.resources.values()}
     return [
         RestoreChangeSet(
@@ -360,7 +360,7 @@ def _named_objects(
 
 
 def _nodes(view: ClusterView, wanted: BackupContents) -> list[RestoreChangeSet]:
-    """Return one change set for all nodes and fault domains that differ. Their records refer to each other."""
+    """Return a single change set for all nodes and fault domains that differ from the backup."""
     unit = RestoreChangeSet()
     for current, restored in changed_node_specs(view, wanted):
         key = f"{keys.SPEC_NODE}{current.node}"
@@ -411,10 +411,9 @@ def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -
 
 
 def _wanted_cluster(current: ClusterSpec, there: ClusterSpec, *, same_cluster: bool) -> ClusterSpec:
-    """Return the current cluster spec with the settable properties taken from the backup.
+    """Return the `current` cluster spec with its settable properties replaced by those in the backup.
 
-    The name is restored only in the cluster that the backup came from. All other fields, such as the functional level,
-    keep their current values.
+    `there` is the backup's spec. The cluster name is restored only if the backup came from this cluster.
     """
     values = {definition.name: getattr(there, definition.name) for definition in CLUSTER_PROPERTIES}
     return with_previous_timing_profile(

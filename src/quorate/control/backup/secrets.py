@@ -79,10 +79,10 @@ def restore_secrets(
     *,
     preview: bool,
 ) -> list[Problem]:
-    """Re-encrypt the secrets in the backup contents `wanted` with this cluster's keys.
+    """Restore the secrets of the backup `wanted` in place, by re-encrypting them with this cluster's keys.
 
-    A secret that cannot be decrypted keeps its current value. That value is dropped, however, if the backup changes the
-    target of the fence device or alert receiver. Otherwise the secret could leak to the new target.
+    If a secret cannot be decrypted, the cluster's current value is kept. But if the backup points a fence device or
+    alert receiver at a different server, the value is dropped so that it cannot leak there.
 
     Return a warning for each secret that must be set again, and an error if the passphrase is wrong. With `preview`,
     secret values are never compared, so that a crafted backup cannot be used to guess them.

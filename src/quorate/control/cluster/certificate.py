@@ -44,9 +44,8 @@ def subject_alt_names(view: ClusterView) -> tuple[str, ...]:
 def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
     """Return True if the cluster must issue a new TLS certificate for its virtual IP.
 
-    That is the case if the certificate is missing, expires soon, or lacks a required subject alternative name. It is
-    also the case after a key rotation, because an evicted node may know the private key. A user-supplied certificate is
-    never replaced.
+    The result is True if the certificate is missing, expires soon, lacks a required name, or predates a key rotation.
+    In the last case, an evicted node may know its private key. A user-supplied certificate is never replaced.
     """
     wanted, known = subject_alt_names(view), view.cluster_certificate
     if not wanted or key_rotation_outcome(view) != "done":

@@ -175,7 +175,7 @@ def _import_warnings(view: ClusterView, domains: FaultDomainsByName, places: Fau
 def restore_fault_domains(
     view: ClusterView, wanted: FaultDomainTree, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Revert the fault domain tree to `wanted`. Each node keeps its innermost fault domain."""
+    """Revert the fault domain tree to `wanted`. Each node stays in the domain that directly contains it."""
     domains = {**fault_domains(view), **wanted.domains}
     return _build_transaction(
         view, domains, wanted.domains, _innermost_domains(view), change_context, "set", "fault domains"
@@ -187,7 +187,7 @@ def _innermost_domains(view: ClusterView) -> dict[int, str]:
 
 
 def _persistent_domains(view: ClusterView, domains: FaultDomainsByName, changed: str = "") -> FaultDomainsByName:
-    """Return the fault domains to store: those already stored, plus the domain `changed` and its ancestors."""
+    """Select from `domains` those to write to etcd: the ones already there, `changed`, and its ancestors."""
     stay = configured_domains(view).domains.keys() | {one.name.casefold() for one in domain_path(domains, changed)}
     return {key: one for key, one in domains.items() if key in stay}
 

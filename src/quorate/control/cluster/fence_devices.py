@@ -65,7 +65,7 @@ _PARAMETER: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,60}")
 def create_device(
     view: ClusterView, request: NewFenceDevice, installed: bool, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Create a fence device. `installed` is True if the node that handles the request has the fence agent."""
+    """Create a fence device. The result has a warning if the fence agent is not `installed` on this node."""
     problems = device_problems(request)
     if view.find(view.fence_devices, request.name) is not None:
         problems.append(name_in_use_error("fence_device", request.name, "name"))
@@ -96,7 +96,7 @@ def create_device(
 
 
 def device_problems(request: NewFenceDevice | FenceDevice) -> list[Problem]:
-    """Validate a fence device's settings, except those that refer to nodes. Return the problems."""
+    """Return the validation errors in a fence device's settings. Node names are not checked."""
     problems = name_problems(request.name, "name")
     if not is_fence_agent_name(request.agent):
         problems.append(error("fence_agent_form", where="agent", agent=quote_name(request.agent)))
@@ -299,7 +299,7 @@ async def run_device_test(context: Context, name: str) -> FenceTestResult:
 
 
 def _plug_check(view: ClusterView, node: int, result: FenceAgentResult) -> FenceCheck:
-    """Evaluate a plug's power status. The test fails if a running node is reported as off: fencing would be unsafe."""
+    """Convert a fence agent's `status` result for `node` into a test result. "Off" for a running node is a failure."""
     name, member = node_name(view, node), view.authority.up().get(node)
     if result.status != 2:
         return FenceCheck(action="status", node=name, succeeded=result.status == 0, found=_result_text(result, "on"))

@@ -48,9 +48,9 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
 
 
 def with_previous_timing_profile(previous: ClusterSpec, changed: ClusterSpec) -> ClusterSpec:
-    """Return the `changed` cluster spec, with the previous timing profile saved in `settled_profile`.
+    """Return the spec `changed`, with `settled_profile` set to the timing profile that etcd still uses.
 
-    That field names the profile that etcd still uses. It is set only if it was empty and the profile changes.
+    Return `changed` as it is if the profile stays the same, or if an earlier profile change is still in progress.
     """
     if changed.profile == previous.profile or previous.settled_profile:
         return changed

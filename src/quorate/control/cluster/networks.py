@@ -100,7 +100,7 @@ def change_interface(
 
 
 def _role_change_problems(view: ClusterView, spec: NetworkSpec, wanted: NetworkSpec) -> list[Problem]:
-    """Return problems if the new role closes a virtual IP's network to clients, or leaves no heartbeat network."""
+    """Return problems if a network's new role bars clients from a virtual IP, or leaves no heartbeat network."""
     problems: list[Problem] = []
     if wanted.role in {"none", "cluster"} and spec.role not in {"none", "cluster"}:
         for resource in virtual_ips_on_network(view, spec):
@@ -158,5 +158,5 @@ def _guard(view: ClusterView, spec: NetworkSpec) -> Guard:
 
 
 def _all_guards(view: ClusterView) -> tuple[Guard, ...]:
-    """Guard every network's spec, so that concurrent commands cannot together remove the last heartbeat network."""
+    """Return etcd compares that fail if any network changes, to protect the last heartbeat network from races."""
     return tuple(_guard(view, known.record) for known in view.networks.values())

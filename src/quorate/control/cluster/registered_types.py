@@ -64,7 +64,7 @@ def register_type(
 
 
 def registration_problems(record: RegisteredType, types: TypeCatalogue, count: int) -> list[Problem]:
-    """Validate a resource type's name and code size, and check that `count` types do not exceed the limit."""
+    """Validate a custom resource type's name and code size, and the total number of registered types, `count`."""
     name, size, problems = record.name, len(record.code.encode()), list[Problem]()
     if not TYPE_NAME_PATTERN.fullmatch(name):
         problems.append(error("type_name_form", where="name", name=quote_name(name)))

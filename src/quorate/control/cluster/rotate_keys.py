@@ -41,7 +41,7 @@ def start_key_rotation(view: ClusterView, change_context: ChangeContext) -> Tran
 
 
 def _restart_warnings(view: ClusterView) -> list[Problem]:
-    """Return a warning if a key rotation will restart groups. That affects a lone node with a short lease."""
+    """Warn that key rotation will restart the groups, if only one node is up and its lease is short."""
     up = list(view.authority.up())
     runs = any(known.record.owner in up for known in view.assignments.values())
     if len(up) != 1 or not runs or view.authority.members[up[0]].record.lease_ms >= 1000 * SINGLE_NODE_LEASE_S:

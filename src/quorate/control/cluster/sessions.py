@@ -56,8 +56,7 @@ def set_password(
 ) -> Transaction[ChangeResult]:
     """Set a user's console password and role, and end all of the user's sessions.
 
-    If `role` is empty, the user keeps the current role. For a first password, the role is taken from the user's
-    certificates, which must all agree.
+    If `role` is empty, the user keeps the role. A user without a password gets the role of their valid certificates.
     """
     problems, current = name_problems(name, "name"), view.passwords.get(name.casefold())
     if not role:
@@ -92,15 +91,15 @@ def _certificate_roles(view: ClusterView, name: str, now_s: float) -> set[RoleNa
 
 
 def _role_of_certificates(view: ClusterView, name: str, now_s: float) -> str:
-    """Return the role that all valid certificates of a user share, or "" if there are none or they differ."""
+    """Return the role in a user's valid certificates, or "" unless they name exactly one role."""
     roles = _certificate_roles(view, name, now_s)
     return roles.pop() if len(roles) == 1 else ""
 
 
 def create_session(view: ClusterView, session: str, record: ConsoleSession) -> Transaction[ConsoleSession]:
-    """Sign a user in. `session` is the hash of the session token.
+    """Sign a user in by storing `record` under `session`, the hash of the session token.
 
-    Raises Refused if the credential is no longer valid. The transaction also deletes some expired sessions.
+    Raises Refused if the user's credential is no longer valid. The transaction also deletes some expired sessions.
     """
     valid = valid_credentials(view, record.began_s)
     if record.credential not in valid:
@@ -114,7 +113,7 @@ def create_session(view: ClusterView, session: str, record: ConsoleSession) -> T
 
 
 def sessions_to_delete(current: Mapping[str, ConsoleSession], new: ConsoleSession, valid: Container[str]) -> list[str]:
-    """Return the sessions to delete at a sign-in: all invalid ones, and the user's oldest if over the limit."""
+    """Return the invalid sessions, plus the user's oldest sessions that exceed the per-user limit."""
     ended = {own for own, record in current.items() if not _is_valid(record, valid, new.began_s)}
     same = [own for own, record in current.items() if own not in ended and _belongs_to_user(record, new.name)]
     same.sort(key=lambda own: -current[own].began_s)
@@ -130,7 +129,7 @@ def new_session(name: str, role: RoleName, credential: str, source: str, now_s: 
 
 
 def extend_session(session: ConsoleSession, now_s: float) -> ConsoleSession | None:
-    """Return an administrator's session with a later expiry. Return None for other roles, or if not yet due."""
+    """Extend an administrator's session. Return None for other roles, or if it was extended recently."""
     until_s = min(now_s + SESSION_IDLE_TIMEOUT_S, session.began_s + SESSION_TTL_S)
     if session.role != "administrator" or until_s < session.until_s + SESSION_EXTEND_INTERVAL_S:
         return None

@@ -114,7 +114,7 @@ def validate_resource_properties(
 
 
 def _run_commands(view: ClusterView, given: ApplyConfigInput, change_context: ChangeContext) -> ApplyCommandRunner:
-    """Run the commands that apply the file. Creations run first and deletions last, to keep references valid."""
+    """Build the changes that apply a configuration file. Creations precede deletions, to keep references valid."""
     commands = ApplyCommandRunner(view, given, change_context)
     _check_duplicate_names(commands)
     _change_settings(commands)

@@ -113,10 +113,9 @@ class ApplyCommandRunner:
         return problem.code == "name_unknown" and any(quote_name(name) in problem.what for name in self._failed)
 
     def with_managed_by(self, path: str, kind: str, settings: Settings, current: ManagedSpec | None) -> Settings:
-        """Return an object's settings with the `managed_by` label, which names the configuration file that owns it.
+        """Add the `managed_by` label, which names the owning configuration file, to an object's settings.
 
-        If another file already owns the object, record a problem and keep the existing label, so that validation can
-        continue.
+        If another file already owns the object, record a problem and return the settings with the existing label.
         """
         label = str(settings.get(MANAGED_BY_LABEL) or self.given.wanted.managed_by)
         if current is not None and current.managed_by not in {"", label}:
@@ -128,7 +127,7 @@ class ApplyCommandRunner:
         }
 
     def supplied_secrets(self, name: str, listed: Iterable[str]) -> dict[str, str]:
-        """Return the user-supplied values of the secrets `listed` for object `name`. Only first lines are used."""
+        """Return the first line of each `listed` secret that the user has supplied for object `name`."""
         given = self.given.secrets.get(name, {})
         return {own: given[own][0] for own in listed if own in given}
 

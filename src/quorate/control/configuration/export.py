@@ -60,10 +60,10 @@ E = TypeVar("E", GroupEntry, ResourceEntry, GroupSetEntry)
 def export_configuration(
     view: ClusterView, types: TypeCatalogue, label: str | None = None, *, states: bool = False
 ) -> Configuration:
-    """Return the configuration of the cluster.
+    """Return the configuration of the cluster, in the form of a configuration file.
 
-    With `label`, return only the objects with this `managed_by` label. With `states`, include the desired states of the
-    groups.
+    If `label` is given, include only the objects whose `managed_by` property equals it. If `states` is True, also
+    include whether each group should be online or offline.
     """
     groups = {
         spec.name: replace(

@@ -56,7 +56,7 @@ def _members(wanted: Configuration) -> Iterator[_FileResource]:
 
 
 def _ensure_exists(commands: ApplyCommandRunner, member: _FileResource) -> tuple[Settings] | None:
-    """Create the resource if its group lacks it. Return its settings, or None if there was a problem."""
+    """Create a resource from the configuration file unless it exists. Return its settings, or None on error."""
     view, entry, path = commands.view, member.entry, member.path
     spec = member.find(view)
     settings = commands.with_managed_by(path, "resource", entry.settings, spec)
@@ -114,7 +114,7 @@ def _change(commands: ApplyCommandRunner, member: _FileResource, settings: Setti
 
 
 def _secrets(commands: ApplyCommandRunner, member: _FileResource) -> Settings:
-    """Return the supplied values of the resource's secrets. A list-valued secret has one entry per line."""
+    """Return the values that the user supplied for a resource's secret properties, by property name."""
     manifest = commands.types.find(member.entry.type)
     found: Settings = {}
     given = commands.given.secrets

@@ -27,13 +27,13 @@ _KINDS_WITH_EVENTS: Final = {"resource", "set", "fence_device", "alert_receiver"
 
 
 class SpecEventDetector:
-    """Derives events from changes of specs, by comparing each with its last known version."""
+    """Derives events from configuration changes, by comparing each record with its previous version."""
 
     def __init__(self) -> None:
         self._known: dict[str, Value] = {}
 
     def describe(self, view: ClusterView, changed: Iterable[str] | None) -> Iterator[ClusterEvent]:
-        """Yield events for the specs changed since the last call. `changed` lists their store keys; None means all."""
+        """Yield events for changes to the configuration records with the keys `changed`, or to all records if None."""
         wanted = set(self._known) | set(_all_spec_keys(view)) if changed is None else set(changed)
         for key in sorted(wanted):
             found = spec_class_of(key)

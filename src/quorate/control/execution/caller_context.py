@@ -69,7 +69,7 @@ class _RestrictedTypeCatalog:
         return "only an administrator can make a node run code"
 
     def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
-        """Skip validation and return None. It would run agents as root on a non-administrator's input."""
+        """Return None without validating `values`, because validation would run agents as root on untrusted input."""
         del type_name, name, values
         return None
 
@@ -122,9 +122,9 @@ class _CallerStore:
         return self._context.store.watch(prefix, after_revision=after_revision)
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
-        """Commit a transaction, guarded by the caller's credential. Raises Refused if access was revoked.
+        """Commit a transaction only if the caller's credential is still valid. Raises Refused if it was revoked.
 
-        If the cache does not show the revocation yet, the transaction fails like any other conflict.
+        If this node has not seen the revocation yet, the result is an ordinary failed commit instead.
         """
         # Resend an unacknowledged transaction unchanged: it may have been committed, so a refusal could be wrong.
         own = self._pending_guard = self._pending_guard or await self._access_guard()

@@ -22,7 +22,7 @@ _STORED_ONCE = (keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.INTENT_GROUP)
 def clone_problems(view: ClusterView, writes: Sequence[Write], types: TypeCatalogue) -> list[Problem]:
     """Return the problems that these store writes would cause for cloned groups.
 
-    The check runs only if a group's spec is written. That covers resource changes too, since they rewrite that spec.
+    Only writes of a group's spec trigger the check. Every change to a resource includes such a write.
     """
     wrong = [one.key for one in writes if INSTANCE_SEPARATOR in one.key and one.key.startswith(_STORED_ONCE)]
     assert not wrong, f"an instance has no records of its own: {wrong}"
@@ -63,7 +63,7 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
 
 
 def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
-    """Yield a problem for each cloned resource whose health check probes a virtual IP, not its own node."""
+    """Yield a problem for each cloned resource whose health check targets a virtual IP that only one node holds."""
     members = (spec for group in view.cloned_groups.values() for spec in view.resources_of.get(group.id, {}).values())
     for spec in (one for one in members if one.health_check):
         addresses = set(re.findall(r"\d+(?:\.\d+){3}|(?<=\[)[0-9a-fA-F:]+", spec.health_check))

@@ -31,9 +31,9 @@ class TransactionBuilder(MutableState):
     """The resources as they were before a command that warned about a stale health check."""
 
     def add(self, build: Transaction[ChangeResult]) -> None:
-        """Merge one command's transaction into the combined one.
+        """Merge one command's transaction into the combined transaction.
 
-        Preconditions on keys that an earlier command wrote are dropped, because those writes are not in the store yet.
+        Skip its preconditions on keys that an earlier command has written, because etcd does not have those writes yet.
         """
         for guard in build.guards:
             if guard.key not in self.writes and not guard.key.startswith(keys.AUDIT):
@@ -54,7 +54,7 @@ class TransactionBuilder(MutableState):
         self.view.apply_writes(values)
 
     def build(self, result: ChangeResult) -> Transaction[ChangeResult]:
-        """Return the combined transaction. Drop health check warnings that later commands have made obsolete."""
+        """Return the combined transaction, with `result` minus the warnings that no longer apply."""
         stale = {
             one.what
             for before in self.previous_resources.values()

@@ -31,7 +31,7 @@ def node_credential(node: int) -> str:
 
 
 def valid_credentials(view: ClusterView, now_s: float) -> dict[str, Guard]:
-    """Map each currently valid credential id to a transaction guard that fails if its record changes."""
+    """Return the ids of all valid credentials, each with an etcd guard that fails if the credential changes."""
     users = ((key, known) for key, known in view.users.items() if known.record.expires_s > now_s)
     return {
         **{

@@ -172,7 +172,7 @@ async def commit_command(context: Context, command: Command[A], change_context: 
 async def execute_with_snapshot(
     context: Context, read_keys: tuple[str, ...], command: CommandWithSnapshot[A], change_context: ChangeContext
 ) -> A:
-    """Run and commit a command that also needs `read_keys`, store keys which the cache does not hold.
+    """Read the uncached keys `read_keys` from etcd, run `command` with their values, and commit its transaction.
 
     May raise Refused, TemporarilyRefused or ChangeOutcomeUnknown.
     """

@@ -126,9 +126,9 @@ def state_of_resource(view: ClusterView, resource: ResourceSpec) -> DisplayResou
 def state_of_group(view: ClusterView, group: str) -> GroupState:
     """Return the state of a group, derived from the states of its resources.
 
-    A group without resources is offline. Non-critical resources that could not start are ignored. The state is
-    `on_hold` if the group should be online, but the cluster does not start it. A cloned group is online if any instance
-    is.
+    Non-critical resources that failed to start are ignored, and an empty group is offline. The state `on_hold` means
+    that the group should be online, but the cluster is not starting it. A cloned group is online if at least one
+    instance is online.
     """
     if view.instances.get(group) or (group in view.groups and view.groups[group].record.is_cloned):
         states_seen = {state_of_group(view, instance) for instance in view.instances.get(group, {}).values()}
@@ -202,9 +202,9 @@ def is_in_desired_state(view: ClusterView, group: str) -> bool:
 def removed_label_problems(
     view: ClusterView, node: NodeSpec, changed: NodeSpec, stopped: Container[str] = ()
 ) -> list[Problem]:
-    """Return a problem for each label that the node would lose, although a group that runs there needs it.
+    """Return an error for each label that the change from `node` to `changed` removes, but a running group needs.
 
-    `stopped` are the ids of the groups that stop before the change.
+    Groups whose ids are in `stopped` are ignored, because they stop before the change.
     """
     lost = {label.casefold() for label in node.labels} - {label.casefold() for label in changed.labels}
     here = (one.record for one in view.assignments.values() if node.node in {one.record.owner, one.record.to})

@@ -128,9 +128,9 @@ def cache_freshness(context: ReadContext) -> Freshness:
 
 
 def api_addresses(view: ClusterView) -> tuple[tuple[str, int], ...]:
-    """Return the (address, port) pairs of the API: first one address of each node, then their other addresses.
+    """Return the API's (address, port) pairs: each node's first address, then each node's second, and so on.
 
-    A caller that truncates the list thus loses secondary addresses before it loses a node.
+    With this order, a truncated list still covers as many nodes as possible.
     """
     rows = [[(a, known.record.api_port) for a in known.record.addresses.values()] for known in view.nodes.values()]
     return tuple(row[rank] for rank in range(max(map(len, rows), default=0)) for row in rows if rank < len(row))

@@ -54,10 +54,10 @@ def command_to_set_secret(view: ClusterView, holder: SecretHolder, name: str) ->
 
 
 def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: ChangeContext) -> H:
-    """Return a copy of `holder` with the secrets in `given` encrypted and set.
+    """Return a copy of `holder` with the secrets in `given` encrypted and set. None removes a secret.
 
-    A value of None removes the secret. An unchanged secret keeps its ciphertext. A dry run always encrypts anew, so
-    that it cannot confirm a guessed value. Raises Refused if this node cannot encrypt.
+    An unchanged secret keeps its ciphertext, except in a dry run. Otherwise a dry run would reveal whether a guessed
+    value is correct. Raises Refused if this node cannot encrypt.
     """
     keys, made = change_context.secret_keys, dict(holder.secrets)
     for name, value in given.items():

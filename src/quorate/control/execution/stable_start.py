@@ -37,10 +37,10 @@ online."""
 async def wait_until_stable(
     context: Context, started: str, condition: WaitCondition, timeout_s: float, revision: int = 0
 ) -> WaitOutcome:
-    """Wait for `condition`. Return `done` only if the started programs still run `STABILITY_PERIOD_S` seconds later.
+    """Wait until `condition` holds and the newly started programs have kept running for `STABILITY_PERIOD_S`.
 
-    `started` is the id of a group or resource. If a program exits too early, wait for its restart and try again. A
-    health check that has passed in the past must also pass after this start.
+    `started` is the id of the group or resource that was started. If a program exits early, wait for its restart. Also
+    wait for the health checks of critical resources to pass, except checks that have never passed before.
     """
 
     def is_ready(view: ClusterView) -> WaitOutcome:
@@ -68,9 +68,9 @@ async def wait_until_stable(
 async def wait_for_new_health_checks(
     context: Context, changed: str, timeout_s: float, *, until_passed: bool
 ) -> list[Problem]:
-    """Wait briefly for new health checks, and return a warning for each one that has not passed yet.
+    """Wait briefly for the health checks of a group or resource, and return warnings about those that have not passed.
 
-    `changed` is a group or resource id. Wait for each check's first result or, with `until_passed`, its first success.
+    `changed` is the group or resource id. Wait for each check's first result, or first success if `until_passed`.
     """
 
     def are_tried(view: ClusterView) -> WaitOutcome:

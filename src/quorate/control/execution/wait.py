@@ -53,8 +53,8 @@ HEARTBEAT_POLL_INTERVAL_S = 0.05
 async def wait_for(context: Context, condition: WaitCondition, timeout_s: float, revision: int = 0) -> WaitOutcome:
     """Wait until `condition` returns `done` or `failed`, and return that. Return `pending` on timeout.
 
-    The condition is evaluated only after the cache has reached `revision`, the revision of the change. An older cache
-    could still show the state from before the change, which may look like the expected one.
+    The condition is evaluated only after the cache has reached the etcd revision `revision`. An older cache could meet
+    the condition by accident, before the awaited change has even begun.
     """
 
     def check() -> WaitOutcome:
@@ -88,7 +88,7 @@ async def wait_for_heartbeats_to_stop(context: Context, node: int, timeout_s: fl
 
 
 def until_group_online(group: str, target: int = 0, move: str = "") -> WaitCondition:
-    """Return a wait condition that is met when the group is online, apart from resources set to offline.
+    """Return a wait condition that is met when all resources of the group that should be online are online.
 
     With `target`, the group must also be on that node. The condition fails if the group has failed permanently, or if
     someone has stopped the group.
@@ -248,9 +248,9 @@ def until_resource_failed(resource: str, request: str) -> WaitCondition:
 
 
 def until_resource_maintenance(resource: str, *, on: bool) -> WaitCondition:
-    """Return a condition that is met when the resource has entered (`on`) or left maintenance mode.
+    """Return a condition that is met when the resource's maintenance mode equals `on`.
 
-    The condition fails if the resource is deleted, or if it should enter maintenance but is not running.
+    The condition fails if the resource is deleted, or if `on` is True and the resource is stopped.
     """
 
     def check(view: ClusterView) -> WaitOutcome:
@@ -344,8 +344,8 @@ def until_node_stopped(node: int) -> WaitCondition:
 def until_node_restarted(node: int, previous: str) -> WaitCondition:
     """Return a wait condition that is met when the node has restarted and rejoined the cluster.
 
-    `previous` is the node's incarnation id before the restart. That id changes at every rejoin, even without a restart,
-    so the condition also requires that no stop is pending.
+    The node must be up, have no pending stop request, and have an incarnation id other than `previous`. A node gets a
+    new incarnation id each time it joins.
     """
 
     def check(view: ClusterView) -> WaitOutcome:

@@ -97,7 +97,7 @@ def _placement_obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s
 
 
 def _is_stopped(view: ClusterView, group: str) -> bool:
-    """Return True if the group is offline, or should be offline and its owner is down. Fencing is not checked."""
+    """Return True if the group is offline, or was told to stop and has lost its owner, fenced or not."""
     now = get_group_assignment(view, group)
     is_lost = now is not None and not view.owner_is_up(now)
     return is_group_offline(view, group) or (is_lost and not should_group_be_online(view.intent(group)))

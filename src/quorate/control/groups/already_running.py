@@ -26,9 +26,9 @@ class RunningProbeResult(LocalValue):
 def already_running_problems(
     view: ClusterView, group: GroupSpec, owners: tuple[int, ...], running_on: RunningProbeResult
 ) -> list[Problem]:
-    """Return a problem if a new resource already runs on a node other than the one that will start it.
+    """Return a problem if a new resource may already run on a node other than the one that will start it.
 
-    A node that did not respond to the probe is a problem, too. `owners` are the possible owners of the resource.
+    `running_on` is the result of probing the nodes. `owners` are the possible owners of the resource.
     """
     if running_on.unresponsive:
         return [error("may_run_already", nodes=join_names(running_on.unresponsive))]

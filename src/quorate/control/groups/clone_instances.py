@@ -88,7 +88,7 @@ def clone_dependent_problems(view: ClusterView, group: GroupSpec, name: str) -> 
 
 
 def require_single_instance(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:
-    """Raise Refused if the user named a whole cloned group, or its resource, instead of one instance."""
+    """Raise Refused if `about` is a cloned group or a resource of one, rather than an instance on a single node."""
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
     if not is_clone_instance(group.id) and (instances := view.assigned_ids(group.id)) and group.is_cloned:
         example = view.group_name(instances[0]) + ("" if about is group else f"/{about.name}")

@@ -55,9 +55,9 @@ def _ids_by_name(view: ClusterView, members: Iterable[ResourceSpec]) -> dict[str
 def resolve_start_order(
     view: ClusterView, names: tuple[str, ...], group: str, resource: str, problems: list[Problem]
 ) -> tuple[str, ...]:
-    """Return the ids of the resources after which this resource starts.
+    """Resolve the resource names in a `starts_after` list to ids.
 
-    Adds a problem for every name that is unknown, from another group, or the name of the resource itself.
+    Append an error to `problems` for each name that is not another resource of the same group.
     """
     members = [member for member in view.resources_of.get(group, {}).values() if member.id != resource]
     by_name = _ids_by_name(view, members)
@@ -96,7 +96,7 @@ def resource_cycle_problems(
 def online_dependency_problems(
     view: ClusterView, spec: ResourceSpec, expression: DependencyExpression
 ) -> list[Problem]:
-    """Return a problem if an online resource would get a dependency that is not satisfied now."""
+    """Return an error if the resource is online or starting, but its new dependencies `expression` are not met."""
     if resource_status(view, spec).state not in {"online", "starting"}:
         return []
     members = view.resources_of.get(spec.group, {})

@@ -29,7 +29,7 @@ _DURABILITY_FIELDS: Final = (*_DEFAULTS, "standbys", "possible_owners")
 
 
 def durability_setting_conflicts(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem for each synchronous replication setting that contradicts another or the type."""
+    """Return a problem for each replication setting that conflicts with another setting or with the resource type."""
     if not manifest.is_replicated:
         return []
     if not manifest.keeps_acknowledged_changes:

@@ -149,7 +149,7 @@ def _to_spec_fields(view: ClusterView, values: Mapping[str, PropertyValue], prob
 
 
 def _owner_guards(view: ClusterView, group: str) -> tuple[Guard, ...]:
-    """Return transaction guards that fail if the membership state of a node that owns the group changes."""
+    """Return etcd compares that fail if the membership record of the group's owner node changes."""
     members = (view.authority.members.get(view.assignments[own].record.owner) for own in view.assigned_ids(group))
     return tuple(
         unchanged_guard(keys.member_key(member.record.node), member) for member in members if member is not None
@@ -214,8 +214,8 @@ def start_group(
     """Start the group with all its resources, and reset its failure counts.
 
     With `ignore_start_order`, the group does not wait for other groups (behaviours 03 §10.2). With `on_current_owner`,
-    the group starts on its owner, unless a placement rule forces it to another node. With `accept_loss`, the cluster
-    promotes a replica without waiting for missing ones, which can lose data.
+    the owner is checked first: if it may not run the group, the group moves or the command is refused. With
+    `accept_loss`, the cluster promotes a replica without waiting for missing ones, which can lose data.
     """
     instance = parse_instance_name(view, name)
     spec = instance[0] if instance is not None else find_or_refuse(find_group, view, name)
@@ -253,7 +253,7 @@ def start_group(
 
 
 def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: ChangeContext) -> GroupMoveRequest | None:
-    """Return a move request if the group is offline and may not start on its owner, else None."""
+    """Return a request to start an offline group elsewhere if its owner node may not run it, else None."""
     known = view.assignments.get(spec.id)
     if known is None or known.record.phase == "hold" or not is_group_offline(view, spec.id) or spec.locked_from_moving:
         return None
@@ -274,7 +274,7 @@ def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: Chan
 def _owner_violation(view: ClusterView, spec: GroupSpec, owner: int) -> Reason | None:
     """Return the reason why the group cannot run on its owner node, or None if it can.
 
-    A drain of the node is reported only if there is no other reason, because a drain is temporary.
+    If the node is draining and a placement constraint is also violated, return the constraint.
     """
     found = placement_violation(view, spec, owner, runs=True)
     if found is None or found.code != "node_draining":

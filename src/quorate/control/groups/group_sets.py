@@ -140,7 +140,7 @@ def change_group_set_properties(
 
 
 def delete_group_set(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Delete a group set that no group and no other group set waits for. The groups of the set remain."""
+    """Delete a group set, but keep its groups. Refuse if a group or another group set depends on the set."""
     spec = find_or_refuse(find_group_set, view, name)
     waiting = [
         known.record.name
@@ -208,7 +208,7 @@ def _apply_request(
 
 
 def _core_group_problems(view: ClusterView, groups: Iterable[str], where: str) -> list[Problem]:
-    """Refuse dependencies on the cluster's own virtual IP group, whose failure must not block services."""
+    """Return an error if `groups` includes the group with the cluster's virtual IP. Nothing may depend on it."""
     if CORE_GROUP_ID not in groups:
         return []
     return [error("core_group_awaited", where=where, group=view.groups[CORE_GROUP_ID].record.name)]

@@ -101,7 +101,7 @@ def validate_maintenance_request(request: MaintenanceRequest, change_context: Ch
 
 
 def maintenance_verb(request: MaintenanceRequest) -> str:
-    """Return the action name for the audit log: "begin-maintenance" or "end-maintenance"."""
+    """Return the verb that the audit log records for a request: "begin-maintenance" or "end-maintenance"."""
     return "begin-maintenance" if request.on else "end-maintenance"
 
 

@@ -144,7 +144,7 @@ def _not_offline_problems(view: ClusterView, member: ResourceSpec) -> list[Probl
 
 
 def _owner_guards(view: ClusterView, group: str) -> list[Guard]:
-    """Return transaction guards that fail if the group's placement, its status or its owner's membership changes."""
+    """Return etcd guards that fail if the group's assignment, status or owner's member record changes."""
     known = view.assignments.get(group)
     if known is None:
         return [unchanged_guard(keys.ASSIGNMENT + group, None)]

@@ -103,7 +103,7 @@ def _unavailable_problem(
 
 
 def replica_request_node(view: ClusterView, done: ChangeResult) -> int:
-    """Return the node whose replica a restart or rebuild command targets, or 0. `done` is its result."""
+    """Return the node whose replica is restarted or rebuilt by the change `done`, or 0 if there is none."""
     requests = view.intent(done.id).replica_requests
     return next((node for node, request in requests.items() if request.id == done.operation), 0)
 

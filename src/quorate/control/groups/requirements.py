@@ -77,7 +77,7 @@ def _describe_requirement(required: RequiredDependency) -> str:
 def singleton_problems(view: ClusterView, group: str, manifest: Manifest, *, without: str = "") -> list[Problem]:
     """Return a problem if the type allows only one resource per cluster or per group, and one already exists.
 
-    The resource `without` is not counted.
+    `without` is the id of a resource to ignore.
     """
     others = [
         known.record
@@ -119,7 +119,7 @@ def deletion_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> l
 
 
 def deletion_guards(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Guard]:
-    """Return transaction guards that detect a node going down, if this deletion requires all nodes up."""
+    """Return etcd guards that fail if a node goes down. Empty unless the deletion needs all nodes up."""
     if not any(resource.delete_requires_all_nodes for resource in resources):
         return []
     return [unchanged_guard(keys.member_key(node), known) for node, known in sorted(view.authority.members.items())]

@@ -191,7 +191,7 @@ def delete_resource(
 
 
 def _resource_and_dependencies(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> dict[str, ResourceSpec]:
-    """Return the resource and its transitive dependencies, including all "or" alternatives (behaviours 03 §3.2)."""
+    """Return the resource and its transitive dependencies. For a dependency "A or B", include both A and B."""
     found: dict[str, ResourceSpec] = {}
     waiting = [spec]
     while waiting:
@@ -203,7 +203,7 @@ def _resource_and_dependencies(spec: ResourceSpec, members: dict[str, ResourceSp
 
 
 def resource_and_dependents(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
-    """Return the resource and its transitive dependents, including those that have an "or" alternative."""
+    """Return the resource and its transitive dependents. A dependency "A or B" counts for both A and B."""
     found = {spec.id: spec}
     while more := [
         m for m in members.values() if m.id not in found and set(referenced_resources(m.depends_on)) & found.keys()

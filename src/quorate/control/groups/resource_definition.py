@@ -88,8 +88,8 @@ def validate_type_properties(
 ) -> list[Problem]:
     """Run the resource type's validation code on a resource's properties, and return the problems.
 
-    The code is not run if the properties violate the type's manifest. `current` is None for a new resource. `secrets`
-    names additional properties to treat as secret. This can take seconds, so call it in a thread.
+    `current` is None for a new resource. `secrets` names additional properties to treat as secret. Properties that
+    violate the manifest are left to other checks. Validation can take seconds, so call this in a thread.
     """
     manifest = types.find(type_name)
     if manifest is None:
@@ -135,7 +135,7 @@ def create_resource(
     """Create a resource. If its group should be online, the resource starts immediately.
 
     `later_secrets` names secret properties that will be set later. `running_on` says where a probe found the resource
-    already running. With `stays_offline`, a duplicate of a unique value, such as an address, is only a warning.
+    already running. If the resource `stays_offline`, a duplicate address or similar conflict is only a warning.
     """
     types, problems = change_context.types, [*name_problems(request.name, "name"), *violations]
     group = find_group(view, request.group, problems)
@@ -354,7 +354,7 @@ def _shared_value_problems(
 ) -> list[Problem]:
     """Report each property that must be unique, but has the same value in another resource of this type.
 
-    A duplicate within one group is an error, unless the value is in `accepted`. Any other duplicate is a warning.
+    Duplicates within a group are errors, and those across groups are warnings. Values in `accepted` only warn.
     """
     if manifest.resource_class is ResourceClass.STORAGE:
         return []  # `disk_conflict_problems` refuses a shared disk
@@ -380,7 +380,7 @@ def _shared_value_problems(
 
 
 def _unit_warnings(view: ClusterView, type_name: str) -> list[Problem]:
-    """Warn about down nodes, which could start the resource's systemd unit at boot, outside the cluster."""
+    """If the type is a systemd unit, warn that nodes that are down now could start the unit when they boot."""
     unit, up = unit_name_of_type(type_name), view.authority.up()
     absent = ", ".join(sorted(known.record.name for node, known in view.nodes.items() if node not in up))
     return [warning("unit_on_absent_nodes", where="type", unit=unit, nodes=absent)] if unit and absent else []
@@ -430,7 +430,7 @@ def _read_common(
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
     """Parse the properties that all resource types share, such as timeouts. Return the values and the problems.
 
-    None selects the resource type's default. For a poll interval, `UINT32_MAX` also selects the default.
+    A property whose value is None gets the resource type's default. So does a poll interval of `UINT32_MAX`.
     """
     values, problems = parse_common_properties(RESOURCE_SCHEMA, given, "common")
     defaults = type_defaults(manifest) if manifest else {}

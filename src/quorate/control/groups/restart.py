@@ -97,8 +97,8 @@ def _restart(
 def until_restarted(online: Callable[[str], WaitCondition]) -> Callable[[ClusterView, ChangeResult], WaitCondition]:
     """Return a factory for a wait condition that is met when a restart has finished.
 
-    `online` takes the id of the group or resource, and returns a condition that is met when it is online. The wait
-    fails if the group moves to another node.
+    The callback `online` builds the condition that a given group or resource is online. The wait fails if the group
+    moves to another node.
     """
 
     def until(before: ClusterView, done: ChangeResult) -> WaitCondition:

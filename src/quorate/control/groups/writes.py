@@ -56,7 +56,7 @@ def change_group_intent(
 ) -> Transaction[ChangeResult]:
     """Build the transaction that writes a group's desired state (`intent`) and an audit record.
 
-    `about` is the group or resource that the command names. `left` is the node that the group should leave, if any.
+    `about` is the group or resource that the command targets. `left` is the number of a node to move away from.
     """
     group, kind = (about.id, "group") if isinstance(about, GroupSpec) else (about.group, "resource")
     name = about.name if isinstance(about, GroupSpec) else view.resource_name(about)
@@ -129,6 +129,6 @@ def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
 
 
 def _groups_on(view: ClusterView, node: int) -> list[str]:
-    """Return the groups that the node owns or will own, including offline ones, which may be started concurrently."""
+    """Return the groups that the node owns or will own, whether they are online or offline."""
     owned = (group for group, known in view.assignments.items() if node in (known.record.owner, known.record.to))
     return [group for group in owned if group in view.groups]

@@ -194,7 +194,7 @@ def _resolve_revision(history: ChangeHistory, id_or_revision: str, where: str) -
 
 
 def _names_of(view: ClusterView, about: str) -> set[str]:
-    """Return the casefolded names and ids that identify an object in the history, including a group's resources."""
+    """Return the casefolded names and ids of the object `about`. For a group, add its resources' ids."""
     spec, group = find_resource(view, about, []) if "/" in about else None, find_group(view, about, [])
     names = (about, spec.id, view.resource_name(spec)) if spec else (about,)
     return {name.casefold() for name in (*names, *(view.resources_of.get(group.id, {}) if group else ()))}

@@ -3,8 +3,8 @@
 A revert restores only the fields that the past change touched. It runs the regular create, change and delete commands
 on a copy of the cluster state, then commits all their writes in one transaction.
 
-The revert is refused if any of these commands is refused, or if no command can restore a value, such as a node's
-number.
+The revert is refused if any of these commands is refused. It is also refused if it would have to restore a read-only
+value, such as a node's number.
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ def _reverted_object(
     *,
     force: bool,
 ) -> JsonObject | None:
-    """Return the current object with one past edit undone. Add a problem if that would lose a later change."""
+    """Return an object's current spec with `edit` undone. Append to `problems` if a later change conflicts."""
     now, kind, name = cached_spec_dict(view, edit.key), _kind(edit.key), spec_name(edit.key, edit.before, edit.after)
     if edit.before is not None and now is None and edit.after is not None:
         later = _later_changes(history, past, edit.key)
@@ -177,7 +177,7 @@ def _kind(key: str) -> str:
 
 
 def _later_changes(history: ChangeHistory, past: RecordedChange, key: str) -> str:
-    """Format the last three recorded changes to an object after `past`. Automatic changes are not recorded."""
+    """Return the revision and author of up to three changes that were made to `key` after the change `past`."""
     later = [
         f"revision {change.revision} by {change.record.author}"
         for change in reversed(history.changes)

@@ -1,7 +1,7 @@
 """Find the create, change and delete commands that restore an earlier configuration (decision 0072).
 
-The order of the commands keeps all dependencies valid. First, objects that were added since are deleted, dependents
-first. Then deleted objects are recreated, dependents last. Finally, changed fields are restored.
+The commands first delete newer objects, then recreate deleted objects, and finally restore changed fields. An object is
+deleted before the objects that it depends on, and is recreated after them.
 """
 
 from __future__ import annotations
@@ -376,12 +376,12 @@ def _differing(now: Value, wanted: Value, definitions: tuple[PropertyDefinition,
 
 
 def _differing_entries(now: Mapping[str, V], wanted: Mapping[str, V]) -> dict[str, V | None]:
-    """Return the wanted value of each entry that differs. None means that the entry must be removed."""
+    """Return the changes that turn the mapping `now` into `wanted`. A key to be removed maps to None."""
     return {name: wanted.get(name) for name in (*now, *wanted) if now.get(name) != wanted.get(name)}
 
 
 def _nodes(view: ClusterView, numbers: tuple[int, ...]) -> tuple[str, ...]:
-    """Return the names of these nodes. A removed node appears as its number, so that the revert is refused."""
+    """Return the names of these nodes. For a removed node, return its number, which later fails validation."""
     return tuple(node_name(view, node) if node in view.nodes else str(node) for node in numbers)
 
 

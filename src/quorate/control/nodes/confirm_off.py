@@ -3,8 +3,7 @@
 The confirmation is written to the node's membership record. The cluster can then declare the node down without waiting
 for its lease to expire. Groups that require fencing can then fail over, too.
 
-A node that is in fact alive rewrites its membership record. That write either removes the confirmation or, if it comes
-first, makes the operator's command retry its checks.
+If the node is in fact alive, it cancels the confirmation by rewriting its membership record.
 """
 
 from __future__ import annotations
@@ -82,7 +81,7 @@ def _alive_problems(
 
 
 def _is_up_without_heartbeats(view: ClusterView, node: int) -> bool:
-    """Return True if the node's heartbeats are blocked but it keeps renewing its lease, so it must be alive."""
+    """Return True if the node is known to be alive, although some peer receives no heartbeats from it."""
     return node not in possibly_down_nodes(view) and any(sender == node for _, sender in view.blocked_pairs)
 
 

@@ -60,9 +60,9 @@ def start_drill(view: ClusterView, request: NewDrill, change_context: ChangeCont
 def preview_drill(
     view: ClusterView, request: NewDrill, change_context: ChangeContext, violations: Iterable[Problem]
 ) -> Transaction[ChangeResult]:
-    """Build a transaction that has the effects of a failover drill, for a dry run. Never commit it.
+    """Simulate a failover drill for a dry run: return its effects as a transaction that must not be committed.
 
-    `violations` are the problems that would prevent the drill now. The result has them as warnings.
+    `violations` lists the problems that would prevent a real drill now. They are reported as warnings.
     """
     drill = build_drill(view, request, change_context)
     writes: tuple[Write, ...]
@@ -91,7 +91,7 @@ def stop_drill(view: ClusterView, name: str, change_context: ChangeContext) -> T
 
 
 def until_drill_ended(drill_id: str) -> WaitCondition:
-    """Return a wait condition that is met when a failover drill succeeds, and fails if it ends otherwise."""
+    """Return a wait condition for the end of a failover drill. The wait fails if the drill did not succeed."""
 
     def check(view: ClusterView) -> WaitOutcome:
         known = view.drills.get(drill_id)

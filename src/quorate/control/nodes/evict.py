@@ -67,7 +67,7 @@ def evict_node(
 
 
 def _proof_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
-    """Refuse to evict a node while groups wait for it to be fenced: an evicted node can no longer be fenced."""
+    """Return an error if groups still wait for the node to be fenced, which eviction would prevent."""
     names = (view.groups[group].record.name for group in groups_needing_fencing(view, node.node))
     return [error("group_waits_for_proof", where="node", group=name, node=node.name) for name in names]
 

@@ -112,7 +112,7 @@ def enroll_node(
 
 
 def token_creator_guards(view: ClusterView, token: TokenRecord, at_s: float) -> tuple[Guard, ...]:
-    """Return transaction guards that the token's creator still has access. Raises Refused if it was revoked."""
+    """Return guards that fail a transaction if the token's creator loses access. Raise Refused if already lost."""
     if not token.credential:
         return ()
     found = valid_credentials(view, at_s).get(token.credential)
@@ -213,9 +213,9 @@ def _enrolled(view: ClusterView, cluster: ClusterSpec, node: NodeSpec) -> JoinRe
 
 
 def _recent_eviction_problems(view: ClusterView, cluster: ClusterSpec, at_s: float) -> list[Problem]:
-    """Refuse a join within `add_evict_delay_s` after the last eviction (behaviours 02 §5.1).
+    """Return a problem if a node was evicted less than `add_evict_delay_s` ago (behaviours 02 §5.1).
 
-    The reported wait never exceeds `add_evict_delay_s`, even if node clocks differ.
+    The problem states the remaining wait, capped at `add_evict_delay_s` in case node clocks differ.
     """
     last = max(
         (known.record for known in view.evicted.values()), key=lambda evicted_node: evicted_node.at_s, default=None

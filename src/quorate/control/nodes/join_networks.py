@@ -21,7 +21,7 @@ from quorate.model.problems import Problem, error, quote_name
 
 
 def with_detected_networks(cluster: ClusterSpec, request: EnrolmentRequest) -> EnrolmentRequest:
-    """Return the join request, completed with the machine's detected address on each omitted network."""
+    """Return the join request, with the machine's address added for each cluster network it omits."""
     found = dict(request.networks)
     for network, prefix in cluster.networks.items():
         for given in request.addresses:
@@ -84,7 +84,7 @@ def _addresses_on_new_networks(
 ) -> dict[str, Interface]:
     """Return a joining machine's addresses on networks that are new to the cluster.
 
-    Return none if etcd uses internal (fabric) addresses, because those cannot be routed to other subnets.
+    The result is empty if etcd uses Quorate's internal addresses, which cannot be routed to other subnets.
     """
     if cluster.fabric_prefix:
         return {}

@@ -145,7 +145,7 @@ def is_active_witness(view: ClusterView, key_hash: str) -> bool:
 def _may_receive_keys(view: ClusterView, witness: EnrolledWitness) -> bool:
     """Return True if a witness host may receive the cluster's current keys, which give access to etcd.
 
-    An enrolled host that is not the active witness loses its access at the next key rotation.
+    The witness in use always may. Any other enrolled witness may only until the next key rotation.
     """
     spec = view.quorum_spec
     votes = bool(spec.member) or spec.model in MODELS_WITH_QUORUM_RESOURCE

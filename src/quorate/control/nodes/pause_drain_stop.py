@@ -183,7 +183,7 @@ def _stop(
 def unrecorded_stop_response(view: ClusterView, node: int, problems: tuple[Problem, ...]) -> ChangeResponse:
     """Build the API response for a node that stops although etcd could not record the stop request.
 
-    `problems` say why the request failed. Raises Refused if one of them also forbids the stop.
+    `problems` say why the request failed. Raises Refused if any problem is not in `STOP_ANYWAY_PROBLEM_CODES`.
     """
     known = view.nodes.get(node)
     if known is None or {problem.code for problem in problems} - STOP_ANYWAY_PROBLEM_CODES:

@@ -68,9 +68,9 @@ def change_node(
 
 
 def vote_removal_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
-    """Return an error if removing this node's vote loses quorum, or a warning if one more failure would.
+    """Check that the cluster keeps quorum without this node's vote. Return an error if it would not.
 
-    Other nodes that are already losing their vote are not counted as voters.
+    Return a warning if the cluster would then no longer tolerate a failure. Nodes with weight 0 count as non-voters.
     """
     nodes_with_weight = {n for n, known in view.nodes.items() if known.record.weight and n != node.node}
     where = "properties.weight"

@@ -83,7 +83,7 @@ def until_member_rebuilt(node: int) -> WaitCondition:
 def stale_member_data_error(name: str, what: str) -> Problem:
     """Build the error for an etcd member that must not start, because its data directory was rolled back.
 
-    The node reports this error itself when it cannot reach the store.
+    `name` is the member's node, and `what` describes the evidence of the rollback.
     """
     return error("store_member_older", where="store", node=name, why=what)
 

@@ -22,7 +22,7 @@ from quorate.model.text.formatting import join_names, pluralize
 
 
 def suspended_failover_problems(context: ReadContext) -> list[Problem]:
-    """Return a problem if the cluster has suspended failover, because it has declared too many nodes down."""
+    """Return an error if failover is suspended because too many nodes were declared down in a short time."""
     found = node_down_rate_limit(context.view, context.wall_time_s())
     if found is None or found.remaining_expulsions:
         return []
@@ -87,7 +87,7 @@ def misplaced_resource_warnings(view: ClusterView) -> list[Problem]:
 
 
 def unmanaged_server_problems(view: ClusterView) -> list[Problem]:
-    """Return a problem for each server that was started outside the cluster's control."""
+    """Return a problem for each server process, such as PostgreSQL, that was started outside the cluster."""
     nodes = sorted(view.servers.keys() & view.authority.up())
     return [
         one

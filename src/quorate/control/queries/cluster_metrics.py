@@ -160,7 +160,7 @@ def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
 def _states(context: ReadContext, only_nodes: frozenset[int] | None) -> Iterator[Metric]:
     """Yield the state metrics of nodes, groups and resources.
 
-    Unless `only_nodes` is None, only these nodes and their groups and resources are included.
+    `only_nodes` limits the result to these nodes and what they own. None means all nodes.
     """
     view, wall_s = context.view, context.wall_time_s()
     names = {node: node_name(view, node) for node in view.nodes if only_nodes is None or node in only_nodes}

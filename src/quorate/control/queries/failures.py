@@ -98,7 +98,7 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Resource
 def resource_failure_warnings(view: ClusterView, wall_s: float, outages: Sequence[Problem]) -> list[Problem]:
     """Return warnings about resource problems that a group's state hides, such as frequent restarts.
 
-    `outages` are the errors already reported for groups. The warnings do not repeat their details.
+    `outages` are the errors already reported for groups. A warning refers to such an error instead of repeating it.
     """
     found: list[Problem] = []
     for known in sorted(view.resources.values(), key=lambda known: known.record.name):
@@ -129,7 +129,7 @@ def resource_failure_warnings(view: ClusterView, wall_s: float, outages: Sequenc
 
 
 def _pending_change_warnings(view: ClusterView, resource: ResourceSpec, status: ResourceStatus) -> list[Problem]:
-    """Warn if changed properties of a running resource take effect only at its next start."""
+    """Return a warning if a running resource needs a restart to apply its changed properties."""
     name, properties = view.resource_name(resource), ", ".join(status.flags.waiting_properties)
     if not properties:
         return []

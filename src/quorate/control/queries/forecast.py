@@ -186,9 +186,9 @@ def _preview_with_names(
     *,
     reason_data: bool = True,
 ) -> Preview:
-    """Convert a prediction into its API view, with names instead of ids. `reason_data` adds structured reasons.
+    """Convert a prediction into an API response, replacing object ids with names.
 
-    Objects have the names that they would have after the change. Deleted ones keep their current names.
+    Renamed objects appear under their new names. With `reason_data`, machine-readable reasons are included.
     """
 
     def group(given: str) -> str:
@@ -250,7 +250,7 @@ def _estimate_downtimes(
 ) -> dict[int, int]:
     """Estimate the downtime in ms (0 if unknown) of each group that stops once and starts again.
 
-    The keys are indexes into `steps`. A group that moves is listed under its move step, any other under its start step.
+    Each key is an index into `steps`: the group's move step if the group moves, or its start step if it restarts.
     """
     steps_of: dict[str, list[int]] = {}
     for number, step in enumerate(steps):

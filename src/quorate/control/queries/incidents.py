@@ -16,10 +16,10 @@ from quorate.schema.incidents import IncidentGroupView, IncidentList, IncidentSu
 
 
 def list_incidents(context: ReadContext, page: PageRequest, group: str) -> IncidentList:
-    """Return the recorded incidents, newest first. With `group`, return only those that affected it.
+    """Return the recorded incidents, newest first. If `group` is given, return only the incidents of that group.
 
-    `group` may name a deleted group. Raises Refused if no group and no incident has that group name, or if the cursor
-    in `page` is not an incident id.
+    `group` may be a deleted group that still has incidents. Raises Refused if `group` is unknown, or if the cursor in
+    `page` is not an incident id.
     """
     wanted = group.casefold()
     kept = [

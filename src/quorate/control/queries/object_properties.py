@@ -20,8 +20,8 @@ def object_properties(
 ) -> ObjectProperties:
     """Return all properties of a cluster object, each with its value, effective value and source.
 
-    `record` has the stored values; None means the defaults. `inherited` has values from elsewhere, such as the resource
-    type. `computed` has read-only values, and overrides `record`.
+    `record` has the stored values, or is None to show the defaults. `inherited` maps a property to its effective value
+    and source. `computed` has the values that do not come from `record`.
     """
     defined = PROPERTY_SCHEMAS[kind]
     made = []

@@ -23,16 +23,16 @@ from quorate.model.problems import Problem, error, warning
 
 
 def heartbeat_path_problems(view: ClusterView, *, is_outdated: bool = False) -> list[Problem]:
-    """Return the problems on the network paths between the nodes that are up, such as blocked heartbeats.
+    """Return the network problems between the nodes that are up, such as blocked heartbeats or a wrong MTU.
 
-    If the cache is stale (`is_outdated`), blocked heartbeats are omitted, because a failed node would look the same.
+    `is_outdated` means that `view` is stale. Blocked heartbeats are then omitted, as the node may simply have failed.
     """
     blocked = [] if is_outdated else _blocked_heartbeat_problems(view)
     return [*blocked, *_mtu_warnings(view), *_strict_rp_filter_warnings(view), *duplicate_node_problems(view)]
 
 
 def admission_blocked_problem(view: ClusterView, node: int) -> Problem | None:
-    """Return the problem if blocked heartbeats keep the coordinator from admitting a joining node, else None."""
+    """Return a problem if `node` cannot join because its heartbeats with the leader are blocked; else None."""
     coordinator = view.authority.coordinator
     if node not in view.authority.joins or coordinator is None:
         return None

@@ -29,7 +29,7 @@ def local_heartbeat_paths(context: Context) -> NodeHeartbeatPaths:
 
 
 def running_peers(context: Context) -> tuple[NodeSpec, ...]:
-    """Return the other nodes that are up, so that the API can query their paths."""
+    """Return the other nodes that are up, so that the API can query their heartbeat statistics."""
     up = context.view.authority.up()
     return tuple(k.record for n, k in sorted(context.view.nodes.items()) if n in up and n != context.node)
 

@@ -98,7 +98,7 @@ def _cluster(context: Context) -> list[ObjectProperties]:
 
 
 def _heartbeats(view: ClusterView, spec: ClusterSpec) -> EffectiveValues:
-    """Return the effective value of each unset heartbeat setting: the same-subnet value if set, else the default."""
+    """Return the effective value of each unset heartbeat setting, and where that value comes from."""
     made: EffectiveValues = {}
     heartbeat_intervals = {interval.distance: interval for interval in heartbeat_interval_views(view, spec)}
     for distance, interval in heartbeat_intervals.items():

@@ -147,7 +147,7 @@ def _merge_check_results(results: Mapping[str, NodeCheck], responders: _Responde
 
 
 def _negated(sentence: str, not_on: str, fails_on: str) -> str:
-    """Reword a check's description as a failure: "there is no X on <not_on>", or "... fails on <fails_on>"."""
+    """Reword `sentence`, the description of a check, as a failure. `not_on` and `fails_on` name the nodes."""
     for verb, negated in PHRASE_NEGATIONS.items():
         if verb in f" {sentence} ":
             return f"{f' {sentence} '.replace(verb, negated, 1).strip()} on {not_on}"

@@ -43,9 +43,8 @@ def store_outage_remedy(
 ) -> str:
     """Return advice for the administrator on how to restore this node's access to etcd.
 
-    The advice depends on which voters send heartbeats. If `voters` is empty, the votes are taken from `nodes`.
-    `missing_addresses` has this node's configured addresses if it has lost all of them, and is otherwise empty.
-    `member_is_running` says whether the local etcd member runs.
+    The advice depends on which etcd voters send heartbeats. `voters` defaults to the `nodes` that have a vote. Pass
+    this node's configured addresses as `missing_addresses` only if none of them is on an active interface.
     """
     named = {spec.node: spec.name for spec in nodes}
     voters = voters or frozenset(spec.node for spec in nodes if spec.votes)

@@ -136,7 +136,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
 
 
 def to_store_view(view: ClusterView) -> StoreView:
-    """Return the store's voters, which of them are up, and how many more can be lost."""
+    """Summarize etcd's quorum: the voters, which of them are up, and how many more may fail."""
     now = quorum_summary(view)
     return StoreView(
         voters=tuple(voter_name(view, voter) for voter in sorted(now.voters)),
@@ -250,7 +250,7 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
 
 
 def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[Problem]:
-    """Return a problem that says why a node is not up, unless the cause is reported elsewhere in the status."""
+    """Return a problem that says why a node is not up, or nothing if another status check reports the cause."""
     if blocked := admission_blocked_problem(view, node):
         return [blocked]
     if is_admission_refused(view, node, wall_s) or node in view.ending_nodes:

@@ -97,9 +97,9 @@ class AlertTracker(MutableState):
 
 
 def _node_losses(view: ClusterView, incidents: Iterable[Alert]) -> dict[AlertKey, Alert]:
-    """Return the node-loss incident alerts, keyed by the (kind, subject) of each lost node's down alert.
+    """Map the key of each "node is down" alert to the alert about the incident that lost that node.
 
-    Incidents with error severity and incidents caused by a drill are left out, because they are notified separately.
+    Errors and drills are skipped, because their notifications are sent separately.
     """
     found = dict[AlertKey, Alert]()
     for alert in incidents:
@@ -182,9 +182,9 @@ def passes_filters(receiver: AlertReceiver, kind: str, severity: AlertSeverity) 
 
 
 def suppressing_alerts(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:
-    """Yield the alerts that suppress `alert`, because they already report it as one of their consequences.
+    """Yield the alerts that suppress `alert`, because they already list it as a consequence.
 
-    A resolved alert stops suppressing `alert` if `alert` stays open much longer.
+    The suppression ends if `alert` is still open a minute after the suppressing alert was resolved.
     """
     for other in (known.record for known in view.alerts.values()):
         is_older = alert.is_resolvable and 0 < alert.ended_s < other.began_s

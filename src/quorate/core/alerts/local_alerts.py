@@ -44,7 +44,7 @@ class LocalAlertState(Value, frozen=True, kw_only=True):
         return bool(self.alerts) and not self.alerts[-1].ended_s
 
     def on_problem(self, now_s: float, new_alert: Callable[[float], Alert], *, may_send: bool) -> LocalAlertState:
-        """Return the updated state during an outage. `new_alert` builds an alert from the outage's seconds."""
+        """Return the next alert state during an outage. `new_alert` is called with the outage's duration so far."""
         since_s = now_s if self.trouble_since_s is None else min(self.trouble_since_s, now_s)
         begins = may_send and not self.is_open and now_s - since_s >= LOCAL_ALERT_DELAY_S
         return LocalAlertState(
@@ -63,7 +63,7 @@ class LocalAlertState(Value, frozen=True, kw_only=True):
     def next_notification(
         self, receiver: AlertReceiver, wall_s: float, *, may_send: bool
     ) -> tuple[Alert, NotificationPhase] | None:
-        """Return the receiver's next due notification, or None. A resolution is sent only after its alert."""
+        """Return the next notification due for `receiver`, or None. "Resolved" is sent only if the alert was sent."""
         for alert in self.alerts if _accepts_local_alerts(receiver) else ():
             delivery = alert.deliveries.get(receiver.name.casefold(), AlertDeliveryState())
             if alert.ended_s and _awaits_end(delivery) and is_delivery_due(delivery, "ended", wall_s):
@@ -78,7 +78,7 @@ class LocalAlertState(Value, frozen=True, kw_only=True):
         return None
 
     def pruned(self, receivers: Iterable[AlertReceiver]) -> LocalAlertState:
-        """Return a copy without the resolved alerts that have no pending notifications."""
+        """Return a copy without the alerts that are resolved and fully notified."""
         names = {one.name.casefold() for one in receivers if _accepts_local_alerts(one)}
         kept = (
             alert

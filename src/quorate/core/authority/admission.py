@@ -1,8 +1,8 @@
 """Admit joining nodes to the cluster (design §4, rules 4 and 11).
 
 During an etcd outage, the coordinator (the leader node) keeps its role only while all members acknowledge its
-heartbeats. A joining node already counts as such a member from just before its admission is written. Otherwise the new
-member could become coordinator while the old coordinator still renews leases.
+heartbeats. The coordinator therefore starts to require a joining node's acknowledgements before it admits that node.
+Otherwise the new member could become coordinator while the old coordinator still renews leases.
 
 This module does not validate tokens, names or versions.
 """
@@ -41,7 +41,7 @@ class AdmissionController:
         return tuple(self.candidates)
 
     def counted(self) -> tuple[Peer, ...]:
-        """Return the joining nodes whose heartbeat acks this node already needs to stay coordinator."""
+        """Return the joining nodes that must already acknowledge this coordinator's heartbeats, as members do."""
         return tuple(c.peer for c in self.candidates.values() if c.counting or c.unsettled is not None)
 
     def unsettled(self) -> tuple[InDoubtTransaction, ...]:
@@ -53,7 +53,7 @@ class AdmissionController:
         self.candidates.setdefault(unsettled.peer, JoinCandidate(unsettled.peer, unsettled=unsettled))
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Record `serial` as the first message that tells the lease supervisor to require a new node's acks."""
+        """Remember which message (`serial`) first told this node's supervisor to require each joining node's acks."""
         for candidate in self.candidates.values():
             if candidate.counting and candidate.order_serial == 0:
                 candidate.order_serial = serial
@@ -82,9 +82,9 @@ class AdmissionController:
                 del self.candidates[peer]
 
     def _may_be_admitted(self, node: int) -> bool:
-        """Return True if an admission transaction for `node` may still commit.
+        """Return True if an etcd transaction that admits `node` was sent, and its outcome is still unknown.
 
-        Its outcome must be determined even if the node is no longer allowed to join (design §4, rule 8).
+        Such a transaction must be resolved even if the node is no longer allowed to join (design §4, rule 8).
         """
         return any(peer.node == node and c.unsettled is not None for peer, c in self.candidates.items())
 
@@ -142,7 +142,7 @@ class AdmissionController:
 
     @staticmethod
     def _withdraw(candidate: JoinCandidate, known: Versioned[JoinRequest], context: StepContext) -> None:
-        """Cancel an in-doubt admission transaction. Deleting the join request makes the transaction fail."""
+        """Delete a node's join request, so that an admission transaction with unknown outcome can no longer commit."""
         node = candidate.peer.node
         if purposes.AdmitNode(node) not in context.busy and context.commit(
             purposes.WithdrawAdmission(node),

@@ -138,9 +138,9 @@ class AuthorityView:
         return () if revision is None else (KeyUnchanged(f"{keys.SPEC_NODE}{node}", revision),)
 
     def recorded_proof(self, node: int, proof: StopProof) -> StopProof:
-        """Return the evidence of a node's stop, as it should be stored in etcd.
+        """Return `proof`, the evidence that a node has stopped, in the form to store in etcd.
 
-        The result is `proof`, except that "ended" becomes "released" if the node is shutting down cleanly.
+        A clean shutdown is stored as "released" instead of "ended". All other values are unchanged.
         """
         return "released" if proof == "ended" and node in self.stopping else proof
 
@@ -156,22 +156,20 @@ class AuthorityView:
         return frozenset(peer for row in known.record.heard.values() for peer in row)
 
     def blocks_majority(self, up: Iterable[int]) -> bool:
-        """Return True if every majority of the voters contains a node of `up` (design §4, rule 4).
+        """Return True if no majority of etcd voters can form without one of the nodes `up` (design §4, rule 4).
 
-        Otherwise the other voters could elect a new coordinator without the knowledge of any node in `up`.
-
-        If the vote of a node outside `up` is being added or removed, the condition must hold both with and without that
-        vote.
+        If so, the other voters cannot elect a new coordinator unnoticed. The result holds whether or not the pending
+        changes to other nodes' votes take effect.
         """
         here = set(up)
         worst = self.voters | (self.pending_voters - here)
         return all(len(voters - here) < len(voters) // 2 + 1 for voters in (self.voters, worst))
 
     def is_needed_for_quorum(self, up: Iterable[int]) -> bool:
-        """Return True if etcd can commit no write without the vote of a node in `up` (design §4, rule 4).
+        """Return True if every etcd write needs the vote of one of the nodes `up` (design §4, rule 4).
 
-        With a light witness (a file or object-store tie-breaker), all voters must be in `up`. Any other voter could win
-        the tie-break and continue alone, unnoticed by the nodes in `up`.
+        With a file or object-store witness, `up` must contain all voters. A voter outside `up` could win the tie-break
+        and continue alone.
         """
         here = set(up)
         if self.has_light_witness and (self.voters | self.pending_voters) - here:
@@ -180,7 +178,7 @@ class AuthorityView:
 
 
 def _is_authority_key(key: str) -> bool:
-    """Return True if `AuthorityView` caches this key, and so remembers its revision even after deletion."""
+    """Return True if `AuthorityView` caches this etcd key."""
     if key.startswith(keys.STATUS):
         return key.endswith(keys.HEARTBEAT_PATHS_SUFFIX) and key.count("/") == 2
     return key.startswith((keys.COORDINATOR, keys.MEMBER, keys.JOIN_REQUEST, keys.SPEC_NODE))

@@ -1,10 +1,10 @@
 """Form the cluster: a starting node becomes coordinator (leader) if there is no live coordinator.
 
-The node marks the previous coordinator as suspected in etcd, and waits for that coordinator's lease to expire.
-Heartbeat acks from other members could extend that lease, so the node first verifies that they cannot. The final
-transaction fails if any member record has changed (design §4, rule 13).
+The node first verifies that no member can extend the previous coordinator's lease by acknowledging its heartbeats. It
+then marks that coordinator as suspected in etcd, and waits for the lease to expire. Finally it takes over in one
+transaction, which fails if any member record has changed (design §4, rule 13).
 
-Meanwhile the node also asks to join. It abandons the formation when a coordinator's heartbeat arrives.
+Meanwhile the node also asks to join. It abandons the takeover if a coordinator's heartbeat arrives.
 """
 
 from __future__ import annotations
@@ -63,16 +63,16 @@ class ClusterFormation:
         self.withholds_acks, self.order_serial = False, 0
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Record `serial` as the first message that tells the lease supervisor to stop all heartbeat acks."""
+        """Record the serial number of the request that tells this node's supervisor to stop acking heartbeats."""
         if self.withholds_acks and self.order_serial == 0:
             self.order_serial = serial
             context.schedule(context.now)
 
     def step(self, context: StepContext, boot_id: str, awaited: frozenset[int] = frozenset()) -> None:
-        """Take the next step toward forming the cluster, if the rules allow it now.
+        """Take the next step toward becoming coordinator, if that is safe now.
 
-        `awaited` are the nodes that must not be suspected yet, because their links may return late after a network
-        outage (design §4, rule 16).
+        `awaited` are nodes whose links may still be recovering from a network outage. If the previous coordinator is
+        among them, this node waits (design §4, rule 16).
         """
         view, now = context.view, context.now
         coordinator = view.coordinator
@@ -121,9 +121,9 @@ class ClusterFormation:
         self._suspect_and_wait(context, old, boot_id)
 
     def _superseded_node_runs(self, context: StepContext) -> bool:
-        """Return True while a node that was left out of a forced quorum may still run resources.
+        """Return True if an administrator forced quorum, and an excluded node may still be running resources.
 
-        That node begins to stop its resources when it receives this node's heartbeats.
+        An excluded node begins to stop its resources when it receives this node's heartbeats.
         """
         heard = context.report.heard
         self._replaced |= {one.peer for one in peers_on_older_timeline(context.view.epoch, heard) if one.up}
@@ -132,10 +132,10 @@ class ClusterFormation:
         return bool(self.replaced_nodes)
 
     def _settle(self, context: StepContext) -> None:
-        """Cancel an in-doubt formation transaction, by rewriting a member record to change its revision.
+        """Ensure that an earlier attempt to become coordinator, whose outcome is unknown, can no longer commit.
 
-        The record stays marked as suspected. Otherwise other starting nodes would conclude that the previous
-        coordinator is alive, and back off (design §4, rule 8).
+        That transaction depends on the revision of a member record, so rewrite the record unchanged. Clearing its
+        "suspected" mark would make other starting nodes back off (design §4, rule 8).
         """
         unsettled = self.unsettled
         if unsettled is None or purposes.FormCluster() in context.busy:
@@ -152,10 +152,10 @@ class ClusterFormation:
 
     @staticmethod
     def _forming_condition(context: StepContext, old: Versioned[MemberRecord] | None) -> str:
-        """Return the name of the condition that lets this node form the cluster; "" if none is met.
+        """Return a short text that says why this node may safely become coordinator, or "" if it may not.
 
-        Each condition ensures that heartbeat acks cannot extend the previous coordinator's lease. Otherwise there could
-        be two coordinators (design §4, rule 13).
+        It is safe only if no heartbeat acks can extend the lease of `old`, the previous coordinator. Otherwise there
+        could be two coordinators (design §4, rule 13).
         """
         up = context.view.up()
         # The previous coordinator needs this node's acknowledgement, and does not get it.

@@ -1,7 +1,7 @@
-"""Build the `SentinelDesiredState` message, with which the daemon configures the sentinel.
+"""Build the `SentinelDesiredState` message for the sentinel, the process that enforces this node's lease.
 
-The message says which nodes the sentinel monitors, whose heartbeats it acknowledges, and whose acknowledgements it
-needs. The message can also demand that all resources of this node stop (design §4, rules 2 to 5, 8 and 11).
+The message lists the peers to monitor, the peers to acknowledge, and the peers whose heartbeat acknowledgements renew
+the lease. It can also demand that all resources of this node stop (design §4, rules 2 to 5, 8 and 11).
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ def build_sentinel_order(
 
 
 def _low_rate_peers(context: StepContext, others: tuple[Peer, ...]) -> tuple[Peer, ...]:
-    """Return the peers that may get fewer heartbeats, because no etcd peer traffic goes to them."""
+    """Return the peers that may get heartbeats less often, because this node exchanges no Raft traffic with them."""
     voters = context.view.voters | context.view.pending_voters
     if QUORUM_RESOURCE_VOTER_ID in voters:  # any node may have to run this etcd member
         return ()
@@ -90,7 +90,7 @@ def _low_rate_peers(context: StepContext, others: tuple[Peer, ...]) -> tuple[Pee
 def _must_stop_all(context: StepContext) -> bool:
     """Return True if all resources on this node must stop, because its groups may start elsewhere.
 
-    This node was then expelled, declared down or evicted, or etcd records another membership session for it.
+    That is the case if the cluster has expelled or evicted this node, declared it down, or replaced its membership.
     """
     me = context.view.members.get(context.node)
     if not context.view.is_listed(context.node):

@@ -76,13 +76,13 @@ def _largest_in_part(nodes: set[int], pairs: Mapping[int, frozenset[int]], coord
 def choose_partition_remedy(
     coordinator: int, up: frozenset[int], rows: Mapping[int, frozenset[int]], written: Mapping[int, frozenset[int]]
 ) -> PartitionRemedy | None:
-    """Decide whether a partial partition makes the coordinator resign or expel nodes; None for neither.
+    """Return the remedy for a partial partition: the coordinator resigns, nodes are expelled, or None.
 
-    `rows` and `written` both map a node to its heartbeat peers. `rows` comes from heartbeats, and so lacks unreachable
-    nodes. `written` comes from the nodes' reports in etcd.
+    `rows` maps each reachable node to the peers that its heartbeats list. `written` maps each node to the peers that it
+    has reported in etcd.
 
-    A node that reaches etcd, but has no direct or indirect heartbeat path to the coordinator, is not expelled. Only its
-    heartbeat port is blocked, and it renews its lease through etcd.
+    A node with no heartbeat path to the coordinator, not even an indirect one, is never expelled. Such a node still
+    renews its lease through etcd, so only its heartbeat port is blocked.
     """
     pairs = symmetric_adjacency({**rows, **_written_pairs(up - rows.keys(), written)})
     up = frozenset(node for node in up if node == coordinator or pairs.get(node, frozenset()) & up)
@@ -112,7 +112,7 @@ def _connected_component(coordinator: int, pairs: Mapping[int, frozenset[int]]) 
 
 
 def _written_pairs(not_heard: frozenset[int], written: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]]:
-    """Return the two-way heartbeat links among `not_heard`. A node without a report is taken to hear all."""
+    """Return the two-way heartbeat links among the nodes `not_heard`. Unreported links count as working."""
     hears = {node: written.get(node, not_heard) & not_heard - {node} for node in not_heard}
     return {node: frozenset(other for other in row if node in hears[other]) for node, row in hears.items()}
 
@@ -120,10 +120,10 @@ def _written_pairs(not_heard: frozenset[int], written: Mapping[int, frozenset[in
 def _remedy_if_most_unreachable(
     coordinator: int, up: frozenset[int], heard: int, written: Mapping[int, frozenset[int]]
 ) -> ResignAsCoordinator | None:
-    """Decide whether the coordinator resigns, given that it can reach fewer than half of the other nodes.
+    """Choose a successor for a coordinator that reaches fewer than half of the other nodes; None if none.
 
-    It resigns only in favor of a node that, according to etcd, exchanges heartbeats with at least half of the others.
-    No node is expelled, because the cause may be a blocked port instead of a partition.
+    The successor must exchange heartbeats with at least half of the other nodes, according to etcd. No node is
+    expelled, because the cause may be a blocked port instead of a partition.
     """
     best, maximum = 0, heard
     for node in sorted(up - {coordinator}):

@@ -94,8 +94,8 @@ class CoordinatorHandover:
     def take_over(self, context: StepContext, known: Versioned[CoordinatorRecord], why: str) -> None:
         """Make this node the coordinator, and begin a new epoch (leadership term).
 
-        No lease has to expire first, because the previous coordinator has resigned or is down. Nodes with more
-        heartbeat peers try earlier; on a tie, the lower node number goes first (design §4, rule 12).
+        No lease has to expire first, because the previous coordinator has resigned or is down. The nodes stagger their
+        attempts: the best connected node tries first (design §4, rule 12).
         """
         epoch, node = known.record.epoch, context.node
         if known.record.node == node and self.resigned_epoch == epoch:

@@ -94,10 +94,10 @@ class FailureDetector:
         return tuple(one.unsettled for one in self.by_peer.values() if one.unsettled is not None)
 
     def unreachable_but_alive(self, now: float, context: StepContext, *, suspicions: int = 0) -> frozenset[Peer]:
-        """Return the peers that refuted a suspicion through etcd, but still send no heartbeats.
+        """Return the peers that proved through etcd that they are alive, but still send no heartbeats.
 
-        A peer is included from `suspicions` times the suspicion timeout after its refutation, until its backoff ends.
-        After the backoff, the peer may be suspected again.
+        After such a proof, a peer is not suspected again for a backoff period, and is returned only during that period.
+        `suspicions` is a count: the number of suspicion timeouts that must have passed since the proof.
         """
         limit = SUSPICION_BACKOFF_FACTOR * context.timings.declaration_wait_s
         return frozenset(
@@ -167,7 +167,7 @@ class FailureDetector:
         return context.view.changed_since(unsettled.guarded_key, unsettled.guarded_revision)
 
     def record_order(self, serial: int, context: StepContext) -> None:
-        """Record `serial` as the first message that tells the lease supervisor to stop acking a suspect."""
+        """Record `serial`, the number of the message that tells the sentinel to stop acking the new suspects."""
         for suspicion in self.by_peer.values():
             if suspicion.order_serial == 0:
                 suspicion.order_serial = serial
@@ -231,10 +231,10 @@ class FailureDetector:
         self._declare_down(suspicion, known, context, "lease_over", takeover=takeover)
 
     def _limit_reached(self, suspicion: Suspicion, context: StepContext) -> bool:
-        """Return True if the cluster declared so many nodes down recently that an operator must confirm more.
+        """Return True if the cluster has reached its limit on declaring nodes down without an operator.
 
         Many failures in a short time often have a common cause, which further failovers could spread. Uncommitted
-        declarations count toward the limit. The limit does not apply to a node that asks to join again.
+        declarations count toward the limit. The result is always False if the suspected node has asked to rejoin.
         """
         left = context.view.expulsions_left
         if left is None or suspicion.peer.node in context.view.joins:
@@ -336,10 +336,10 @@ class FailureDetector:
         *,
         takeover: bool,
     ) -> None:
-        """Resolve an in-doubt transaction that declares a peer down (design §4, rule 8).
+        """Resolve a transaction that declares a peer down and whose outcome is unknown (design §4, rule 8).
 
-        If the peer is still lost, repeat the transaction. Otherwise cancel the transaction by rewriting the peer's
-        member record. Until the outcome is known, the peer's heartbeats are not acknowledged.
+        If the peer is still unreachable, repeat the transaction. Otherwise rewrite the peer's member record, so that
+        the transaction can no longer commit. The peer gets no heartbeat acks until the outcome is known.
         """
         unsettled = suspicion.unsettled
         if unsettled is None or known is None or purposes.DeclareDown(suspicion.peer.node) in context.busy:

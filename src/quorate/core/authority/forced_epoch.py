@@ -1,6 +1,6 @@
 """Detect from a peer's heartbeats that an operator has forced quorum on that peer (decisions 0033 and 0279).
 
-Forcing quorum forks etcd's history into a new timeline, numbered by the high digits of the epoch (the leader's term).
+Forcing quorum forks etcd's history into a new *timeline*. The leader's term, or *epoch*, encodes the timeline number.
 """
 
 from __future__ import annotations

@@ -51,13 +51,13 @@ class NodeLocation:
 
 @dataclass(frozen=True, slots=True)
 class PeerTimings:
-    """Heartbeat interval and suspicion timeout for each peer. `base` applies to peers not in `by_node`."""
+    """Heartbeat interval and failure detection timeout per peer. `base` applies to peers not in `by_node`."""
 
     base: HeartbeatTiming
     by_node: Mapping[int, HeartbeatTiming] = field(default_factory=dict)
 
     def of(self, node: int) -> HeartbeatTiming:
-        """Return the heartbeat interval and the suspicion time between this node and the peer `node`."""
+        """Return the heartbeat interval and the failure detection timeout for the peer `node`."""
         return self.by_node.get(node, self.base)
 
     @property
@@ -67,7 +67,7 @@ class PeerTimings:
 
     @property
     def slowest(self) -> HeartbeatTiming:
-        """The longest heartbeat interval and suspicion time, for a wait that must be long enough for every peer."""
+        """The longest heartbeat interval and the longest failure detection timeout among all peers."""
         return self.base.slowest(*self.by_node.values())
 
 
@@ -107,8 +107,8 @@ def transition_timings(previous: PeerTimings, wanted: PeerTimings) -> PeerTiming
 def routed_peer_addresses(own: Mapping[str, str], peer: Mapping[str, str]) -> dict[str, str]:
     """Map each network of this node to the heartbeat address of a peer that is behind a router.
 
-    The result is empty if the two nodes share a network. Otherwise the networks of the two nodes are sorted and paired,
-    so that both nodes choose the same paths. If one node has more networks, the extra ones carry no heartbeats.
+    `own` and `peer` map network names to addresses. The networks are paired in sorted order, so that both nodes choose
+    the same paths. Unpaired networks are left out. The result is empty if the nodes share a network.
     """
     if own.keys() & peer.keys():
         return {}

@@ -3,11 +3,11 @@
 This state machine runs in the sentinel, the node's supervisor process, and follows the rules of design §4. The methods
 of `Lease` do no I/O: they return effects, which the caller must execute.
 
-A renewed lease starts when the renewal request was sent. So a delayed response cannot make the lease outlast the other
-nodes' wait.
+A lease counts from when its renewal was requested. So even if the response is delayed, the lease expires before other
+nodes take over.
 
 When the lease expires, the sentinel freezes the groups that allow freezing, and stops the others (self-fencing). A
-renewal thaws the frozen groups. Once all groups have stopped, the sentinel tells the other nodes, which take over
+renewal thaws the frozen groups. If all groups have stopped instead, the sentinel tells the other nodes, which take over
 immediately. This node must then rejoin the cluster to get a new lease.
 """
 
@@ -49,9 +49,9 @@ class PublishLeaseExpiry:
 class FreezeGroups:
     """Action that `Lease` requests: freeze `groups`, stop all other resources, then call `confirm_frozen`.
 
-    Frozen processes cannot self-fence. So the caller must arm a kernel timer that kills the caller unless it has issued
-    all commands by the time `by`. If the freeze comes after `freeze_by`, resources may already be stopping, and the
-    caller must revoke the lease.
+    `by` is the deadline for issuing all freeze and stop commands. Frozen processes cannot self-fence, so the caller
+    must arm a kernel timer that kills the caller at that deadline. If the freeze happens after `freeze_by`, the caller
+    must revoke the lease, because resources may already be stopping.
     """
 
     groups: frozenset[str]
@@ -61,14 +61,14 @@ class FreezeGroups:
 
 @dataclass(frozen=True, slots=True)
 class KillFrozenGroups:
-    """Action that `Lease` requests: kill the frozen groups not in `groups`, then call `confirm_frozen`."""
+    """Action that `Lease` requests: keep only `groups` frozen, kill the others, then call `confirm_frozen`."""
 
     groups: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True)
 class ThawGroups:
-    """Action that `Lease` requests: thaw the frozen groups by the time `by`, or be killed by the kernel."""
+    """Action that `Lease` requests: thaw the frozen groups. The kernel kills a caller that misses the time `by`."""
 
     by: float
 
@@ -173,8 +173,7 @@ class Lease:
     def times(self) -> LeaseTimes:
         """The lease duration and self-fencing time that apply to the next renewals.
 
-        A member uses the values in its etcd record, because these tell other nodes how long to wait (design §4, rule
-        17).
+        A member uses the values in its etcd record, because other nodes wait according to them (design §4, rule 17).
         """
         return self.order.lease_times or self.timings.lease_times
 
@@ -188,11 +187,11 @@ class Lease:
         return now < self.lease_until and self.phase is LeasePhase.GRANTED
 
     def is_safe(self, now: float) -> bool:
-        """Return True if nothing runs without a lease: the lease is valid, or no resource can run."""
+        """Return True if the lease is valid, or if this node has no running resources that would need one."""
         return self.is_valid(now) or self.phase not in PHASES_WITH_RESOURCES or self.phase is LeasePhase.SUSPENDED
 
     def is_valid_or_suspended(self, now: float) -> bool:
-        """Return True if the lease is valid, or if its expiry freezes the groups instead of stopping them."""
+        """Return True if the lease is valid, or has expired but this node's groups are frozen or about to be."""
         about_to_freeze = self.phase is LeasePhase.GRANTED and self.limits is not None and now < self._freeze_by
         return self.is_valid(now) or about_to_freeze or self.suspension is not None
 
@@ -221,10 +220,10 @@ class Lease:
         return self.order.epoch <= self.released_epoch
 
     def _role_until(self) -> float:
-        """Return when this node's coordinator role expires. Either etcd or heartbeat acks from all nodes extend it.
+        """Return when this node's role as coordinator (leader) expires.
 
-        The acks keep groups running during an etcd outage. This is safe, because a node stops acknowledging the
-        coordinator before it tries to replace a coordinator that has not resigned (design §4, rules 4 and 12).
+        The role is renewed through etcd or, during an etcd outage, by heartbeat acks from all nodes. Acks are safe,
+        because a node stops sending them before it tries to depose the coordinator (design §4, rules 4 and 12).
         """
         since = self._acknowledged_by_all()
         by_all = since + self.times.lease_s if since > 0.0 else 0.0
@@ -277,10 +276,10 @@ class Lease:
     # ---------------------------------------------------------------- events
 
     def apply_order(self, order: SentinelDesiredState, now: float) -> tuple[LeaseEffect, ...]:
-        """Apply the desired state that the daemon sent, and return the effects for the caller to execute.
+        """Apply the desired state `order` from the daemon, and return the effects for the caller to execute.
 
-        If `order` begins a new membership session, it is deferred until all resources have stopped. Other nodes take a
-        new session as evidence that the old resources are gone.
+        If `order` makes this node rejoin the cluster, all resources are stopped first. This is necessary because other
+        nodes take a rejoin as proof that the node's old resources are gone.
         """
         self.record_progress(now)
         previous = self.order.incarnation
@@ -352,8 +351,8 @@ class Lease:
     def acknowledge(self, heartbeat: Heartbeat, now: float) -> Acknowledgement | None:
         """Return the acknowledgement of a heartbeat; None if this node must not acknowledge it.
 
-        An acknowledgement extends the sender's lease. A suspected peer gets none, because this node is waiting for that
-        lease to expire (design §4, rules 2 and 4).
+        An acknowledgement extends the sender's lease. So a peer that is suspected to have failed gets none, and its
+        lease can expire (design §4, rules 2 and 4).
         """
         order = self.order
         sender = heartbeat.sender
@@ -364,7 +363,8 @@ class Lease:
     def _may_acknowledge(self, sender: Peer, now: float) -> bool:
         """Return True if this node may acknowledge heartbeats of `sender` now.
 
-        The coordinator may do so until its role expires. Any other node acknowledges only the coordinator.
+        The coordinator (leader) acknowledges peers until its role expires. Other nodes acknowledge only the
+        coordinator.
         """
         if self.order.coordinator == self.node:
             return self.acting(now)
@@ -373,8 +373,7 @@ class Lease:
     def acknowledgement_in(self, heartbeat: Heartbeat, sent_at: float) -> Acknowledgement | None:
         """Return the acknowledgement that is piggybacked on a peer's `heartbeat`.
 
-        `sent_at` is when this node sent the acknowledged heartbeat. Return None if that was before this node last
-        joined.
+        `sent_at` is when this node sent the acknowledged heartbeat. Return None if this node has rejoined since then.
         """
         if sent_at <= self._began_at:
             return None
@@ -466,9 +465,9 @@ class Lease:
         return self.phase is LeasePhase.SUSPENDED and until - now >= self.times.lease_s / 2
 
     def _expire(self, now: float) -> tuple[LeaseEffect, ...]:
-        """Handle lease expiry: freeze the groups that allow it, or stop everything if it is too late to freeze.
+        """Handle lease expiry: freeze the groups that allow it, and stop all others.
 
-        Frozen groups can resume if no other node takes them over (design §4, rule 15).
+        If it is too late to freeze, stop all groups. Frozen groups may resume later (design §4, rule 15).
         """
         self.lapsed_at = self.lease_until
         if self.limits is not None and now < self._freeze_by:

@@ -36,7 +36,7 @@ class LeaseTimeAdjuster:
         """When the sentinel confirmed that it uses the lease times in `in_use`."""
 
     def step(self, context: StepContext, wanted: LeaseTimes, last_order: SentinelDesiredState) -> None:
-        """Advance the change to the `wanted` lease times. This node must be recorded as up."""
+        """Take the next step toward the lease times `wanted`. etcd must list this node as up."""
         me = context.view.members[context.node]
         recorded = lease_times_of(me.record, self.in_use)
         if self.in_use.covers(wanted):
@@ -53,7 +53,7 @@ class LeaseTimeAdjuster:
             self._shorten(context, self._followed_at + recorded.declaration_wait_s)
 
     def _lengthen(self, context: StepContext, times: LeaseTimes) -> None:
-        """Write the lease times to etcd even if unchanged, so that a delayed write of shorter times fails."""
+        """Write the longer lease times to etcd. This also invalidates any delayed write of shorter times."""
         if self._record(context, times):
             context.log_rule(17, "record a longer lease", context.node)
 

@@ -73,7 +73,7 @@ class Membership:
         suspicion_delay: type[SuspicionDelay] = SuspicionDelay,
         lease_change: type[LeaseTimeAdjuster] = LeaseTimeAdjuster,
     ) -> None:
-        """Initialize the state machine. The last six arguments can replace the classes of its components."""
+        """Initialize the state machine. The last six arguments let a caller substitute its component classes."""
         self.node = node
         self.timings = timings
         """The configured lease and self-fencing times, and the slowest heartbeat timing with any peer."""
@@ -147,7 +147,7 @@ class Membership:
 
     @property
     def replaced_nodes(self) -> frozenset[int]:
-        """The nodes left out of a forced quorum that may still run groups. They block cluster formation."""
+        """The nodes that a forced quorum excluded and that may still run groups. They block cluster formation."""
         return self._tasks.formation.replaced_nodes
 
     @property
@@ -213,10 +213,10 @@ class Membership:
         )
 
     def adopt(self, report: SentinelReport) -> None:
-        """After a daemon restart, restore the previous daemon's state from the supervisor process's report.
+        """After a daemon restart, restore the previous daemon's state from the sentinel's first report.
 
-        Only the first report contains this state, so call this method as soon as that report arrives. A node that an
-        in-doubt transaction may declare down must still get no heartbeat acks (design §4, rule 8).
+        Later reports lack this state. The state lists the peers that a pending etcd transaction may still declare down.
+        Those peers must get no heartbeat acks (design §4, rule 8).
         """
         previous = report.order
         if previous is None or self._adopted:
@@ -267,8 +267,8 @@ class Membership:
     def _keeps_others_from_forming(self, context: StepContext, me: Versioned[MemberRecord]) -> bool:
         """Return True if this node must declare itself down, so that a joining node can form the cluster.
 
-        This applies if the node has lost its lease, cannot stop its resources, and has no coordinator to declare it
-        down. The node first waits as long after its lease expiry as a coordinator would (design §4, rule 13).
+        Normally the coordinator declares a node down. Without a coordinator, a node that has lost its lease but cannot
+        stop its resources does so itself. The node waits as long as a coordinator would (design §4, rule 13).
         """
         view, report = context.view, context.report
         if not report.is_ending or report.incarnation != self.incarnation or view.expulsions_left == 0:
@@ -279,7 +279,7 @@ class Membership:
         return bool(joining) and has_waited and not any(one.acting for one in heard)
 
     def _lease_end(self, context: StepContext) -> float:
-        """Return the Unix time of the last lease expiry, or of the join attempt if there was no lease yet."""
+        """Return the Unix time at which the lease expired. Without an earlier lease, return when joining began."""
         return context.wall_s - max(0.0, context.now - (context.report.lease_until or self._incarnation_began_at))
 
     def _begin_incarnation(self, context: StepContext) -> None:

@@ -85,7 +85,7 @@ class GroupSuspendLimit(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class SuspendLimits:
-    """Message to the sentinel: how long each group may stay frozen after lease expiry. Unlisted groups stop."""
+    """Message that says how long each group may stay frozen after lease expiry. Other groups are terminated."""
 
     groups: tuple[GroupSuspendLimit, ...]
 

@@ -20,7 +20,7 @@ from quorate.model.records import CommitResult, Delete, KeyUnchanged, Put, Store
 def renew_lease_via_store(context: StepContext, *, leads: bool, proved_at: float) -> None:
     """Renew the lease through etcd if heartbeat acks are missing or this node is suspected to be down.
 
-    `proved_at` is the time of the last renewal through etcd (design §4, rule 3).
+    `leads` is True on the coordinator. `proved_at` is the time of the last renewal through etcd (design §4, rule 3).
     """
     me = context.view.members[context.node]
     suspicion = me.record.suspicion
@@ -72,10 +72,10 @@ def update_cache_from_response(request: Request, result: StoreSnapshot | CommitR
 
 
 def renewal_from_response(node: int, incarnation: str, request: Request, outcome: ResponseOutcome) -> RenewLease | None:
-    """Return a `RenewLease` if this response to `RenewLease` or `ClearSuspicion` renews the lease, else None.
+    """Return a lease renewal if etcd's response to `request` confirms this node's membership, else None.
 
-    The renewal counts from when the request was sent, because another node may have marked this node as suspected
-    before the response arrived.
+    The new lease starts at the time when the request was sent. By the time the response arrives, another node may
+    already have marked this node as suspected.
     """
     key = keys.member_key(node)
     match outcome.result:

@@ -39,7 +39,8 @@ class SingleNodeLease:
     def _stays_alone(self, context: StepContext) -> bool:
         """Return True if this is the only node that is up, and no other node is about to join.
 
-        A peer that sends heartbeats gets time to join. Otherwise every cluster would start with the single-node lease.
+        A peer that sends heartbeats gets a grace period to join, so that the first node to boot does not count as
+        alone.
         """
         if len(context.view.up()) > 1:
             self._alone_since = None

@@ -90,14 +90,14 @@ class StepContext(MutableState):
     """Heartbeat interval and suspicion time for each peer; None if `timings`, the slowest values, apply to all."""
 
     def commit(self, purpose: MembershipPurpose, guards: tuple[Guard, ...], writes: tuple[Write, ...]) -> bool:
-        """Request a transaction, unless one with this purpose is in flight. Return True if it was requested."""
+        """Queue an etcd transaction. Return False instead if one with the same `purpose` is pending."""
         if purpose in self.busy or any(request.purpose == purpose for request in self.requests):
             return False
         self.requests.append(CommitRequest(purpose, guards, writes))
         return True
 
     def read(self, purpose: MembershipPurpose, wanted: tuple[str, ...]) -> bool:
-        """Request a read, unless one with this purpose is in flight. Return True if it was requested."""
+        """Queue a read of etcd keys. Return False instead if one with the same `purpose` is pending."""
         if purpose in self.busy:
             return False
         self.requests.append(ReadRequest(purpose, wanted))
@@ -116,9 +116,9 @@ class StepContext(MutableState):
         return self.timings if self.paces is None else self.timings.with_heartbeat(self.paces.of(node))
 
     def declaration_wait_s(self, record: MemberRecord) -> float:
-        """Return how long the node of `record` must be suspected before it is declared down, in seconds.
+        """Return how many seconds a node must be under suspicion before it is declared down.
 
-        The wait depends on that node's lease, which may be longer than the local one (design §4, rules 7 and 17).
+        The wait depends on the lease time in that node's member `record` (design §4, rules 7 and 17).
         """
         return lease_times_of(record, self.timings.lease_times).declaration_wait_s
 
@@ -127,11 +127,11 @@ class StepContext(MutableState):
         self.deadlines.append(when)
 
     def heard(self, peer: Peer) -> PeerObservation | None:
-        """Return the state of `peer` according to its heartbeats; None if the sentinel reports none."""
+        """Return the state that `peer` reported in its heartbeats, or None if it is unknown."""
         return next((peer_state for peer_state in self.report.heard if peer_state.peer == peer), None)
 
     def sentinel_confirmed(self, order_serial: int) -> bool:
-        """Return True if the lease supervisor has applied message number `order_serial`; False for 0."""
+        """Return True if the node's supervisor process has applied the message with this serial number."""
         return 0 < order_serial <= self.report.serial
 
     def has_confirmed_end(self, peer: Peer) -> bool:
@@ -148,9 +148,9 @@ class StepContext(MutableState):
         return (peer.node, peer.incarnation) in self.confirmed_ends
 
     def stop_time(self, node: int) -> float:
-        """Return when `node` lost its right to run resources, according to its join request; 0.0 without one.
+        """Return the wall-clock time at which `node` lost its lease, or 0.0 if it is unknown.
 
-        The result is a wall-clock time in seconds on this node's clock, recorded for display only.
+        The time comes from the node's join request, and is converted to the local clock. It is used only for display.
         """
         join_request = self.view.joins.get(node)
         if join_request is None or not join_request.record.stopped_at_s:
@@ -171,9 +171,9 @@ class StepContext(MutableState):
         return own.record.stopped_at_s if coordinator.record.node == self.node and is_recent else 0.0
 
     def self_member_guard(self) -> tuple[Guard, ...]:
-        """Return the guard that fails a transaction if this node's member record changes; empty if none is cached.
+        """Return a guard that fails a transaction if this node's member record has changed.
 
-        A late write then cannot commit after this node was suspected or declared down (design §4, rule 14).
+        A delayed write then cannot commit after this node was suspected or declared down (design §4, rule 14).
         """
         me = self.view.members.get(self.node)
         return (KeyUnchanged(keys.member_key(self.node), me.revision),) if me else ()

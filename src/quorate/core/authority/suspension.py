@@ -41,12 +41,12 @@ class Suspension:
 
     @staticmethod
     def begin(limits: SuspendLimitsByGroup, since: float, now: float) -> Suspension | None:
-        """Create the suspension state after lease expiry; None if the node has groups but none may be frozen."""
+        """Start a suspension after lease expiry. Return None if every group must be killed instead of frozen."""
         groups = frozenset(group for group, timeout_s in limits.items() if timeout_s > 0.0)
         return Suspension(since, groups, not limits, now + FREEZE_TIMEOUT_S) if groups or not limits else None
 
     def deadline(self, limits: SuspendLimitsByGroup) -> float:
-        """Return the next deadline: the end of a group's or idle node's freeze time, or the freeze timeout."""
+        """Return when the next time limit expires: for completing the freeze, or for remaining suspended."""
         first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_NODE_LEASE_GRACE_S)
         return first if self.settle_by is None else min(first, self.settle_by)
 
@@ -59,5 +59,5 @@ class Suspension:
         return replace(self, groups=groups, settle_by=self.settle_by or now + FREEZE_TIMEOUT_S)
 
     def is_over(self, now: float) -> bool:
-        """Return True if no frozen group is left. A node without groups first waits `IDLE_NODE_LEASE_GRACE_S`."""
+        """Return True if no frozen group is left. An idle node's suspension lasts `IDLE_NODE_LEASE_GRACE_S`."""
         return not self.groups and (not self.is_idle or now >= self.since + IDLE_NODE_LEASE_GRACE_S)

@@ -67,9 +67,9 @@ class SuspicionDelay:
         )
 
     def _revoked(self, context: StepContext) -> Iterator[Peer]:
-        """Yield the peers that are up according to etcd, but have long denied that in their own heartbeats.
+        """Yield the peers that etcd records as up, but whose own heartbeats have said "not up" for too long.
 
-        A newly admitted peer gets more time, because it reports itself as not up until it learns of its admission.
+        A newly admitted peer gets a grace period, because it may not have learned of its admission yet.
         """
         recorded = {peer_of(known.record) for known in context.view.up().values()}
         heard = [one for one in context.report.heard if one.peer in recorded and not one.silent]
@@ -86,9 +86,9 @@ class SuspicionDelay:
                 context.schedule(due)
 
     def _track_lease_expiry(self, context: StepContext) -> None:
-        """Delay failure detection if this node has regained quorum because other nodes are reachable again.
+        """Pause failure detection if this node's lease had expired and lost peers have just become reachable again.
 
-        There is no delay if the vote of a witness or of the quorum resource restored the quorum.
+        A peer that has rebooted does not count: only one that kept running indicates a network outage.
         """
         report, now = context.report, context.now
         # How late the ports of a switch return does not depend on the lease. So a long lease counts as the profile's.

@@ -107,7 +107,7 @@ class Timings:
 
     @property
     def profile_lease_s(self) -> float:
-        """The lease duration before user overrides. The etcd election timeout identifies the timing profile."""
+        """The lease duration of the timing profile on which these timings are based, without user overrides."""
         same = (one.lease_s for one in PROFILES.values() if one.store_election_s == self.store_election_s)
         return next(same, self.lease_s)
 
@@ -203,8 +203,8 @@ PROFILES = {"default": DEFAULT_TIMINGS, "fast": FAST_TIMINGS, "wide": WIDE_TIMIN
 def effective_timings(profile: str, delay_ms: int = 0, threshold: int = 0, lease_ms: int = 0) -> Timings:
     """Return a timing profile's values, with the user's overrides applied. 0 means no override.
 
-    `delay_ms` is the heartbeat interval, and `threshold` the number of heartbeats that may be missed. Unless
-    `threshold` is given, a longer `lease_ms` also raises this number.
+    `delay_ms` is the heartbeat interval. `threshold` is the number of heartbeats that may be missed; its default grows
+    with `lease_ms`.
     """
     timings = PROFILES[profile]
     if not (delay_ms or threshold or lease_ms):

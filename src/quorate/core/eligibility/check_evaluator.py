@@ -1,7 +1,7 @@
 """Debounce the results of a node check (such as a gateway ping), and decide when to write them to etcd.
 
-A node writes its result when the result changes. If the check fails on another node, this node also confirms that it
-still passes the check (decision 0252).
+A node writes its result whenever the result changes. If the check fails on another node, this node repeats the check
+and writes a passing result again (decision 0252).
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class CheckEvaluator:
         return passes and self._last_peer_failure_revision() > self._began_at_revision
 
     def begin_attempt(self) -> None:
-        """Record the store revision that this node has seen before it runs the check."""
+        """Record the current etcd revision, which tells other nodes when this run of the node check began."""
         self._began_at_revision = self._view.position.revision
 
     def end_attempt(self, problem: str, now_s: float, wall_s: float) -> None:

@@ -55,9 +55,9 @@ def _obstacles(view: ClusterView, group: GroupSpec, node: int) -> list[Reason]:
 def checks_fixed_by_move(
     view: ClusterView, group: GroupSpec, node: int, other: int, *, recovering: bool = False
 ) -> list[Reason]:
-    """Return the node checks that fail on `node` but pass on `other`; empty if `other` is worse in any check.
+    """Return the health checks that fail on `node` but pass on the node `other`.
 
-    With `recovering`, a check that is still recovering on `node` is treated as failed.
+    Return [] if moving to `other` would break another check. If `recovering` is True, recovering counts as failing.
     """
     codes = {"check_failed", "check_recovering"} if recovering else {"check_failed"}
     failed = {one.subject: one for one in _obstacles(view, group, node) if one.code in codes}
@@ -66,16 +66,16 @@ def checks_fixed_by_move(
 
 
 def has_passed_since_failure(view: ClusterView, gain: Reason, other: int) -> bool:
-    """Return True if node `other` reran and passed a check after it learned of another node's failure."""
+    """Return True if node `other` has passed a health check since the check failed on the node `gain.node`."""
     failed, passed = (node_check_report(view, gain.subject, node) for node in (gain.node, other))
     return failed is not None and passed is not None and passed.record.tried_at_revision >= failed.revision
 
 
 def node_check_penalty(view: ClusterView, group: GroupSpec, node: int) -> int:
-    """Return a node's placement penalty: 2 per failed node check, plus 1 if any is recovering or unreported.
+    """Return a node's placement penalty for the node health checks that the group requires.
 
-    The group's owner gets no penalty for unreported checks. Otherwise the first node to report after a cold start would
-    get all groups.
+    Each failed check adds 2. Recovering or unreported checks add 1 in total. Unreported checks are ignored on the
+    group's owner, or else the first node to report after a cold start would get all groups.
     """
     codes, known = [one.code for one in _obstacles(view, group, node)], view.assignments.get(group.id)
     is_owner = known is not None and known.record.owner == node

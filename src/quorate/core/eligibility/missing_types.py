@@ -13,13 +13,13 @@ from quorate.model.resources.workload import Reason, ResourceSpec
 
 
 def possibly_missing_types(view: ClusterView, members: Iterable[ResourceSpec]) -> tuple[str, ...]:
-    """Return those resource types of `members` that a node may lack: custom ones, and any reported unusable."""
+    """Return the types of the resources `members` that are custom, or that some node has reported as unusable."""
     missing = {name for known in view.types.values() for name in known.record.unusable} | view.registered_types.keys()
     return tuple(spec.type for spec in members if spec.type in missing) if missing else ()
 
 
 def missing_type_reason(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
-    """Return a reason that names the first of the resource `types` that the node cannot use, or None."""
+    """Return why `node` cannot use one of the resource `types`, or None if it has reported none as unusable."""
     unusable = resource_types_report(view, node).unusable
     return next(
         (Reason(code="type_missing", node=node, subject=one, detail=unusable[one]) for one in types if one in unusable),
@@ -28,9 +28,9 @@ def missing_type_reason(view: ClusterView, node: int, types: Iterable[str]) -> R
 
 
 def unreported_type_reason(view: ClusterView, node: int, types: Iterable[str]) -> Reason | None:
-    """Return a reason if the node has not yet reported whether it can use one of the custom `types`; else None.
+    """Return a reason to reject `node` if it has not yet reported on one of the custom resource `types`; else None.
 
-    This state is brief: it occurs only just after the node has joined or rejoined.
+    Each node reports which types it can use shortly after it joins the cluster.
     """
     report = resource_types_report(view, node)
     for name in types:
@@ -51,7 +51,7 @@ def is_type_on_any_node(view: ClusterView, name: str) -> bool:
 
 
 def type_version_skew(view: ClusterView) -> dict[str, str]:
-    """Return the resource types whose versions differ between live nodes, each with a list of versions as text."""
+    """Map each resource type whose version differs between live nodes to a text such as `1 on n1; 2 on n2`."""
     found: dict[str, dict[str, list[str]]] = {}
     for node in sorted(view.types.keys() & view.authority.up() & view.nodes.keys()):
         for name, version in view.types[node].record.versions.items():

@@ -34,10 +34,10 @@ def kill_unsafe_reason(view: ClusterView, spec: ResourceSpec) -> str:
 
 
 def uncontrolled_unit_reason(view: ClusterView, assignment: Assignment, units: Iterable[str]) -> Reason | None:
-    """Return a reason if one of the systemd `units` may run outside the cluster's control on a live node; else None.
+    """Return a reason if a live node could run one of the systemd `units` outside the cluster's control, or None.
 
-    A unit that already runs on the group's owner is accepted (see `already_running_action`). For a clone instance, only
-    the instance's node is checked.
+    A unit that is already running on the group's owner does not count. For a clone instance, only the instance's own
+    node is checked.
     """
     owner = assignment.owner
     for unit in units:

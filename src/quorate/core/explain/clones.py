@@ -79,7 +79,7 @@ def _is_broken(view: ClusterView, instance: str) -> bool:
 
 
 def describe_kept_offline(view: ClusterView, name: str, why: Reason) -> str:
-    """Describe why an instance of a cloned group keeps its resource `name` offline."""
+    """Return a message that a clone instance keeps its resource `name` offline, for the reason `why`."""
     return f"resource {name} is withdrawn: {format_reason(view, why)}"
 
 

@@ -47,7 +47,7 @@ def missing_standbys_after_move(view: ClusterView, spec: ResourceSpec, target: i
 
 
 def missing_standbys(view: ClusterView, spec: ResourceSpec, without: int = 0) -> int:
-    """Return how many more standbys a running primary needs to accept commits. The node `without` is not counted."""
+    """Return how many more standbys a running primary needs to accept commits, ignoring the node `without`."""
     if not spec.required_standbys or not is_primary_running(view, spec):
         return 0
     return max(spec.required_standbys - len(eligible_standbys(view, spec) - {without}), 0)

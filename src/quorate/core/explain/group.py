@@ -104,7 +104,7 @@ class GroupStateExplanation(LocalValue):
     """Failures that resources report about their components while they keep running."""
 
     def causes(self) -> tuple[str, ...]:
-        """Return the root causes why the group does not run. Resources that wait for a failed one are omitted."""
+        """Return the root causes why the group does not run, omitting resources that only wait for a dependency."""
         if not any(self.resource_steps.values()):
             return self.why_not_running
         return tuple(why for why in self.why_not_running if self.remedies_for(why) or why not in self.resource_steps)
@@ -254,10 +254,10 @@ def _obstacles(
     resource_steps: dict[str, tuple[str, ...]],
     parts: dict[str, tuple[str, ...]],
 ) -> tuple[list[str], list[str]]:
-    """Return the sentences that say why the group is not fully online, and the remedies.
+    """Return the sentences that say why the group is not fully online, and the suggested remedies.
 
-    `resource_steps` and `parts` are output arguments. They map each sentence about a single resource to its remedies
-    and to its individual causes.
+    Also fill two dicts, keyed by each sentence that is about a single resource. `resource_steps` receives the remedies
+    for that sentence, and `parts` receives the separate causes that the sentence combines.
     """
     view, name = placement_state.view, group.name
     if not view.resources_of.get(group.id):

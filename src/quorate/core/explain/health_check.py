@@ -20,7 +20,7 @@ def health_check_result(spec: ResourceSpec, status: ResourceStatus) -> HealthChe
 
 
 def describe_check_state(spec: ResourceSpec, status: ResourceStatus) -> str:
-    """Return the state of the health check as a phrase that can follow its name; empty if there is no check."""
+    """Return the state of a resource's health check as a phrase such as "passes", or "" if there is none."""
     result = health_check_result(spec, status)
     if not spec.health_check:
         return ""

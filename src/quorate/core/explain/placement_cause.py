@@ -92,7 +92,7 @@ def describe_down_cause(member: MemberRecord, when: Callable[[float], str]) -> s
 
 
 def _lost_at_s(view: ClusterView, current: Assignment, node: int) -> float:
-    """Return the Unix time of the failure of `node` that led to the assignment `current`; 0.0 if unknown."""
+    """Return the Unix time at which `node` failed and so caused the placement `current`; 0.0 if unknown."""
     for incident in (known.record for known in view.incidents.values()):
         ended_s = incident.began_s + incident.duration_ms / 1000 + MAX_CLOCK_SKEW_S
         if incident.cause == "node_lost" and node in incident.nodes and incident.began_s <= current.at_s <= ended_s:

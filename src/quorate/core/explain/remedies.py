@@ -1,8 +1,6 @@
 """Suggest remedies to the administrator: for a down node, missing votes, an unplaceable group, or maintenance.
 
-The status, explanations and error messages all use this module, so their advice is consistent. The advice is never to
-start a node that is already running. With a file or object store as witness, only two nodes vote, so the advice is
-never to add a node.
+The status, explanations and error messages all use this module, so their advice is consistent.
 """
 
 from __future__ import annotations
@@ -47,8 +45,8 @@ def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
 def is_running_non_member(view: ClusterView, node: int) -> bool:
     """Return True if a node is not a cluster member, but is running: it asks to join or sends heartbeats.
 
-    Reports of heartbeats from before the node's clean stop are ignored. In a large cluster, the same applies after a
-    failure, because reports are updated more slowly there.
+    Peers report the heartbeats that they receive. Reports from before the node's clean stop are ignored. In a large
+    cluster, where reports lag, those from before the node's failure are ignored too.
     """
     if node in view.authority.up():
         return False
@@ -102,9 +100,9 @@ def version_mismatch_remedy(view: ClusterView, name: str) -> str:
 def steps_to_make_nodes_eligible(
     placement_state: PlacementState, group: GroupSpec, against: Iterable[Reason]
 ) -> list[str]:
-    """Return the operator steps that would let each rejected node run the group.
+    """Return what an operator can do so that the nodes rejected for a group can run it.
 
-    `against` are the reasons for the rejections. A node is omitted if its obstacle is transient or due to other groups.
+    `against` holds the reasons for the rejections. Temporary reasons, and those caused by other groups, are skipped.
     """
     requirements = replace(placement_requirements(placement_state, group, runs=None, room=True), allowed=None)
     nodes = (reason.node for reason in against if reason.code != "excluded_this_round")
@@ -171,7 +169,7 @@ def step_to_end_maintenance(view: ClusterView, group: GroupSpec, owner: int, wal
 
 
 def steps_to_restore_votes(view: ClusterView, wall_s: float, without: int = -1) -> str:
-    """Return advice on bringing all down voters back; empty if all are up. The voter `without` is ignored."""
+    """Return advice on bringing the down voters back, or "" if all are up. `without` is a node to leave out."""
     now = quorum_summary(view)
     missing = sorted(now.voters - now.up - {without, QUORUM_RESOURCE_VOTER_ID})
     off = _nodes_to_start(view, missing, wall_s)

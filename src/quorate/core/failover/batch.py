@@ -34,10 +34,10 @@ def decide_batch(
     *,
     take: Callable[[Decision, PlacementState], bool],
 ) -> DecisionBatch:
-    """Make placement decisions for the groups in `due`: first the cluster's own group, then by priority.
+    """Make placement decisions for the groups in `due`: first the built-in core group, then the rest by priority.
 
-    The callback `take` gets each decision before it is applied. If `take` returns False, the batch is full, and the
-    remaining groups are left for the next batch.
+    The callback `take` receives each decision, and returns False once the batch is full. The remaining groups are then
+    left for the next batch.
     """
     placement_state, full = PlacementState(view, decision_time.wall_s), False
     made: dict[str, Decision] = {}
@@ -82,7 +82,7 @@ def _with_operation_id(view: ClusterView, decision: Decision) -> Decision:
 
 
 def intent_after_decision(view: ClusterView, decision: Decision) -> GroupIntent | None:
-    """Return the group's desired state with the completed move request removed; None if there is none."""
+    """If `decision` completes a move, return the group's desired state without the move request; otherwise None."""
     intent = view.intents.get(decision.assignment.group)
     if decision.finishes_move is None or intent is None or intent.record.move is None:
         return None

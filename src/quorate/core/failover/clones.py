@@ -1,11 +1,10 @@
 """Place the instances of a cloned group, and move the groups that depend on an instance (decision 0259).
 
-Each instance has an assignment: an etcd record that tells a node to run or stop the instance. The coordinator deletes
-the assignment once the node has reported the stop or is fenced. Until then, the instance counts toward the configured
-number of instances.
+Each instance has an assignment: an etcd record that tells a node to run or stop the instance. An instance counts toward
+the configured number of instances until its node has reported the stop or is fenced.
 
 Transactions that write assignments are serialized. Otherwise a delayed transaction and a newer one could each start the
-last allowed instance (design §4 rule 14).
+last allowed instance (design §4, rule 14).
 """
 
 from __future__ import annotations
@@ -178,7 +177,7 @@ class _ClonePlanner:
         return is_kept
 
     def _stop_if_misplaced(self, current: Assignment) -> bool:
-        """Return True if a clone instance is on the wrong node, and stop the instance if nothing needs it."""
+        """Return True if a clone instance must leave its node. Also stop the instance, unless the stop is blocked."""
         why = self._reason_to_stop(current)
         if why is None:
             return False
@@ -273,10 +272,10 @@ _FINAL = frozenset({"node_stopping", "node_evicted_soon"})
 def move_to_required_instances(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group if a clone instance that it depends on has failed or is stopping on the group's node.
+    """Move a group to another node if a clone instance that it needs has failed or is stopping on its owner.
 
-    The target must have working instances of all clones that the group needs. Without such a node, the group stays. An
-    instance that is only restarting causes no move.
+    The target node must have a healthy instance of every clone that the group needs. Without such a node, the group
+    stays. An instance that is only restarting causes no move.
     """
     view = placement_state.view
     why = (

@@ -1,9 +1,9 @@
-"""Record a cold start: when the cluster was formed, and which nodes may come back (behaviours 03 §12).
+"""Record the time of a cold start, and which nodes are expected to come back (behaviours 03 §12).
 
 Groups use this record to wait for their usual nodes, instead of all starting on the first node that boots.
 
-A node that forms the cluster writes its member record and the coordinator (leader) record in one transaction. So equal
-etcd revisions of these two records indicate a cold start (design §4, rule 13).
+In a cold start, the first node joins and becomes the coordinator (leader) in a single etcd transaction. So a cold start
+is detected by equal revisions of its membership key and the coordinator key (design §4, rule 13).
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ CLEAN_STOP_PROOFS = frozenset({"released", "ended"})
 
 
 def build_formation_record(view: ClusterView, node: int, wall_s: float) -> ClusterFormationRecord | None:
-    """Build the record that says when this coordinator formed the cluster and which nodes may come back.
+    """Build the record of a cold start: its time, and the nodes that are expected to come back.
 
-    Return None if this coordinator did not form the cluster, or if the record exists already.
+    Return None if the record exists already, or if `node` did not become the leader in a cold start.
     """
     coordinator, me = view.authority.coordinator, view.authority.members.get(node)
     if coordinator is None or me is None or coordinator.revision != me.revision:

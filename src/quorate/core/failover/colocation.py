@@ -34,10 +34,10 @@ def move_with_colocated_groups(
     *,
     is_down: bool,
 ) -> DecisionResult | None:
-    """Decide on moving a group together with the groups that must be colocated with it.
+    """Decide whether to move a group together with the groups that must be colocated with it.
 
-    The callback `leave` decides the move of `group` itself. Unless the group is down, the target must be at least as
-    good for every colocated group. Otherwise the groups would move back.
+    The callback `leave` chooses the move of `group` itself. While `group` runs, a target must be no worse than the
+    current node for each colocated group. This rule keeps the groups from moving straight back.
     """
     view, bound = state.view, _bound_groups(state, group, current.owner)
     if not bound:
@@ -64,7 +64,7 @@ def move_with_colocated_groups(
 
 
 def _bound_groups(state: PlacementState, group: GroupSpec, owner: int) -> list[GroupSpec]:
-    """Return the groups that must move with `group`, with `affinity_enforced` off; [] if one cannot move."""
+    """Return the groups that must move together with `group`, or [] if any of them cannot move."""
     if not group.affinity_enforced:
         return []
     view, found = state.view, [group]

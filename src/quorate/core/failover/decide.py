@@ -143,10 +143,9 @@ def _decide_placed_group(
 def _follow_others(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a group to follow the groups that it is colocated with, or the replicas that it reads from.
+    """Move a group to the node of its colocated groups, or to a node with a standby that it can read from.
 
-    A group that reads from replicas moves if its node has no replica, or now has the primary. A group that cannot move
-    keeps running.
+    Return None if no move is needed. A group that cannot move keeps running.
     """
     reads = needs_local_read_replica(placement_state.view, group)
     if not (group.affinity_enforced or reads) or group.locked_from_moving:

@@ -35,7 +35,7 @@ def is_in_failback_window(start: int, end: int, hour: int) -> bool:
 def decide_failback(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult:
-    """Move the group back to a better owner if a failback is due now. The group must be in its desired state."""
+    """Decide whether a group now fails back to a preferred owner. Call this only for a group in its desired state."""
     if group.locked_from_moving:
         return NO_CHANGE
     drained, barred = _after_drain(placement_state, group, current, decision_time)
@@ -60,10 +60,9 @@ def decide_failback(
 
 
 def failback_obstacles(view: ClusterView, group: GroupSpec, current: Assignment) -> tuple[Reason, ...]:
-    """Return the reasons that block a group's failback to more preferred owners; empty if there are none.
+    """Return the reasons why a group may not fail back to nodes that it prefers to its current owner.
 
-    Failback to a node is blocked after a manual move of the group, or after the group has failed on that node. The
-    block ends when that node restarts.
+    A node is excluded if the group has failed there or was moved manually. The exclusion ends when the node restarts.
     """
     if group.auto_failback_type != 1 or group.locked_from_moving:
         return ()

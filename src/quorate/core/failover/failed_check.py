@@ -29,7 +29,7 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 def move_off_failing_node(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a healthy group off an owner that fails a node check (such as a ping); None if no node is better."""
+    """Move a group whose owner fails a node check, such as a gateway ping. Return None if the group stays."""
     view = placement_state.view
     why = node_check_obstacle(view, group, current.owner) if failed_check_reports(view, group, current.owner) else None
     if why is None or group.locked_from_moving:
@@ -81,7 +81,7 @@ def _leave(
 
 
 def blocking_failed_check(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return the failed node check that would move the group off `node` again as soon as it ran there, or None."""
+    """Return a node check that fails on `node` and would make the group move to another node; otherwise None."""
     view = placement_state.view
     if not failed_check_reports(view, group, node):
         return None

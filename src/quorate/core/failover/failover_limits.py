@@ -26,7 +26,7 @@ MAX_FAILOVER_BACKOFF_STEPS: Final = 32
 
 
 def requested_failover_reason(status: GroupStatus | None, intent: GroupIntent) -> Reason | None:
-    """Return the owner's reason for requesting a failover; None if there is none, or a user has cleared it."""
+    """Return why the owner requests a failover; None if it requests none, or a user cleared the failure."""
     is_valid = status is not None and status.clear_failures == intent.clear_failures and should_group_be_online(intent)
     return status.gives_up if status is not None and is_valid else None
 
@@ -68,8 +68,8 @@ def next_failover_at_s(view: ClusterView, group: GroupSpec, current: Assignment,
 def failover_backoff_s(view: ClusterView, group: GroupSpec, before: int = MAX_FAILOVER_BACKOFF_STEPS) -> float:
     """Return the seconds that a group must wait for its next failover after reaching its failover limit.
 
-    `before` is the number of failovers beyond the limit; the default gives the longest wait. The result is at least
-    `FIRST_RETRY_DELAY_S`. It is infinite if a critical resource is configured never to be retried.
+    `before` counts the earlier failovers beyond the limit. The result is at least `FIRST_RETRY_DELAY_S`, and is
+    infinite if a critical resource has retries disabled.
     """
     critical = [spec for spec in view.resources_of.get(group.id, {}).values() if spec.critical]
     pauses_s = (

@@ -38,7 +38,7 @@ def may_reset_node(view: ClusterView, node: int, group: str, wall_s: float) -> b
 
 
 def _hangs_elsewhere(view: ClusterView, node: int) -> bool:
-    """Return True if disk I/O also hangs on another node. Resets would then not help, and could cost the quorum."""
+    """Return True if a node other than `node` also reports hung disk I/O, so that resetting `node` would not help."""
     others = (known.record for known in view.assignments.values() if known.record.owner != node)
     statuses = (view.group_status(now) for now in others if view.owner_is_up(now))
     return any(one.flags.disk_hangs for status in statuses if status is not None for one in status.resources.values())

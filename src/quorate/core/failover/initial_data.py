@@ -23,7 +23,7 @@ CREATING_DATA_MESSAGE: Final = "its data are being prepared"
 
 
 def initial_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> Reason | None:
-    """Return the reason that blocks initializing a replicated resource's data on `node`, or None."""
+    """Return why `node` must not provide a replicated resource's initial data, or None if it may."""
     statuses, nodes = replica_statuses(view, spec.id), possible_owner_nodes(view, spec)
     found = [one for one in nodes if one in statuses and statuses[one].has_data]
     # A node that cannot use the type never reports, and never replaces its data.
@@ -63,7 +63,7 @@ def is_creating_initial_data(view: ClusterView, spec: ResourceSpec) -> bool:
 
 
 def has_initial_data_failed(view: ClusterView, current: Assignment) -> bool:
-    """Return True if the owner failed to create the initial data, and no user has changed anything since."""
+    """Return True if the owner failed to create the initial data, and no user has intervened since."""
     spec = replicated_resource(view, current.group)
     if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(current.group)):
         return False

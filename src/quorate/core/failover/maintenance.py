@@ -1,6 +1,6 @@
-"""Look up the maintenance mode that applies to a group. It blocks automatic starts, stops and moves.
+"""Look up whether a group is in maintenance mode, which blocks automatic starts, stops and moves.
 
-The group is checked first, then its owner, then the cluster. Expired maintenance is ignored.
+Maintenance can be set on the group, its owner node or the cluster. The first unexpired one in that order applies.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decide on requested moves, on their rollback, and on moves off nodes that cannot run a group (behaviours 03 §10).
+"""Decide on moves of groups: requested moves, rollbacks, and moves off unsuitable nodes (behaviours 03 §10).
 
 A requested move is started, refused with a reason, queued or canceled. It does not count toward the failover limit, and
 changes no settings of the group.
@@ -95,10 +95,10 @@ def _start_constraint(placement_state: PlacementState, group: GroupSpec, current
 def move_off_unsuitable_owner(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Move a stopped group if its owner lacks a systemd unit or resource type, or is not a possible owner.
+    """Move a stopped group off an owner that cannot run it, for example for lack of a systemd unit.
 
-    This can happen because a group gets its owner before it has resources. Such an owner never tries to start the
-    group, so no failover would occur. The move does not count as a failover.
+    A group gets its owner before it has resources, so the owner may turn out to be unsuitable. Such an owner never
+    tries to start the group, so no failover would occur. The move does not count as a failover.
     """
     view = placement_state.view
     status = view.group_status(current)
@@ -129,7 +129,7 @@ def _finish_without_move(current: Assignment, move: GroupMoveRequest, reasons: t
 def cancel_move(
     placement_state: PlacementState, current: Assignment, move: GroupMoveRequest, decision_time: DecisionTime
 ) -> DecisionResult:
-    """Cancel a move that has begun: the group starts again on the node on which it is stopping."""
+    """Cancel a move that has begun, so that the group starts again on its original node."""
     why = Reason(code="move_cancelled", subject=move.author, detail=move.reason)
     made = build_run_assignment(placement_state.view, current, current.owner, "cancelled", (why,), decision_time)
     return result_from_assignment(replace(made, no_failback_to=(), drained_from=0), current.owner, finishes_move=move)
@@ -155,7 +155,7 @@ def roll_back_failed_move(
 def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
     """Return why the group has definitely failed to start on its owner; None if it started or still may.
 
-    Failures that cause no failover count too, such as that of a resource whose new configuration has never worked.
+    This includes failures that trigger no failover, such as a resource failing with an untested configuration.
     """
     status, intent = view.group_status(current), view.intent(current.group)
     if (why := requested_failover_reason(status, intent)) is not None:
@@ -174,7 +174,7 @@ def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
 def finish_successful_move(current: Assignment) -> DecisionResult:
     """Finish a successful move, so that later failures do not return the group to its previous node.
 
-    Failovers caused by failed starts no longer count toward the failover limit, because they interrupted no service.
+    Also remove the failovers after failed starts from the group's failover count, because they interrupted no service.
     """
     failovers = tuple(at for at in current.failovers if at not in current.failed_starts)
     return result_from_assignment(replace(current, returns_to=0, failovers=failovers, failed_starts=()), current.owner)

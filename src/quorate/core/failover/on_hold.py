@@ -1,8 +1,7 @@
 """Put groups on hold, release them, and preempt groups of lower priority (behaviours 03 §8.2, §11).
 
-A group on hold should be online, but is kept stopped. If a setting forbids its automatic start, the hold ends when a
-user starts the group. If a lack of capacity or anti-affinity is the cause, the hold ends as soon as a node can take the
-group.
+A group is on hold if it should be online, but the cluster keeps it stopped. A group that no node can take is released
+as soon as one can. A group whose settings forbid an automatic start is released when a user starts it.
 """
 
 from __future__ import annotations
@@ -34,7 +33,7 @@ def hold_or_preempt(
     why: tuple[Reason, ...],
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Put a group on hold (keep it stopped) for lack of a node, and try to preempt lower-priority groups."""
+    """Put a group that no node can take on hold, and try to make room by stopping lower-priority groups."""
     made_room, room_on_node = _preempt(placement_state, group, decision_time)
     _, against = choose_node(
         placement_state, group, "failover", owner=current.owner, without=frozenset({current.owner})
@@ -57,7 +56,7 @@ def decide_held_group(
     status: GroupStatus | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Start a group that was kept stopped, as soon as a node can take it and no setting forbids the start."""
+    """Decide whether a group on hold (kept stopped) can start now, and on which node."""
     view = placement_state.view
     intent = view.intent(group.id)
     if not should_group_be_online(intent):
@@ -85,7 +84,7 @@ def decide_held_group(
 def _preempt(
     placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime
 ) -> tuple[tuple[Decision, ...], int]:
-    """Return the decisions that preempt other groups, and the freed node; `((), 0)` if no room can be made."""
+    """Make room for `group`: return decisions that stop lower-priority groups, and the freed node, or `((), 0)`."""
     view, room = placement_state.view, plan_preemption(placement_state, group)
     if room is None:
         return (), 0

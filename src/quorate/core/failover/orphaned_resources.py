@@ -32,19 +32,19 @@ def disk_resources(view: ClusterView) -> frozenset[str]:
 
 
 def may_use_disk(view: ClusterView, group: str) -> bool:
-    """Return True if the group's OCF agents may use a disk that the node could unmount before they stop.
+    """Return True if the group's OCF agents might depend on a disk that is unmounted before they stop.
 
-    Only disks that are OCF resources of the same group are safe, because these stop in dependency order.
+    False only if all disk resources in the cluster are OCF resources of this group, which stop in dependency order.
     """
     agents = {own for own, spec in view.resources_of.get(group, {}).items() if is_ocf_agent_type(spec.type)}
     return not disk_resources(view) <= agents
 
 
 def resources_to_probe(view: ClusterView, node: int, started: Sequence[str], wall_s: float) -> dict[str, bool]:
-    """Return the OCF resources that should not run on `node`, each mapped to True if the node may stop it.
+    """Return the OCF resources that should not run on `node`. Each maps to True if the node may stop it.
 
-    The node may stop only the resources that it has started itself, which `started` lists. Any other resource was
-    started outside the cluster, perhaps on purpose.
+    `started` lists the resources that the node itself started, and it may stop only those. Any other running resource
+    was started outside the cluster, perhaps on purpose.
     """
     agents = (resource for resource, known in view.stored_resources.items() if is_ocf_agent_type(known.record.type))
     found: dict[str, bool] = {}

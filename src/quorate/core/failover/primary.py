@@ -49,10 +49,10 @@ from quorate.model.resources.workload import Assignment, GroupSpec, Reason, Reso
 def insert_primary_election(
     view: ClusterView, group: GroupSpec, current: Assignment, result: DecisionResult
 ) -> DecisionResult:
-    """Rewrite `result` so that a replicated group elects a primary before it starts on a new owner.
+    """Change the placement decision `result` so that a replicated group elects a primary before it starts.
 
-    A start on the same owner also needs an election if the cluster had kept the group stopped, or if the owner has lost
-    its data.
+    The election is skipped for a plain restart on the same owner. It is not skipped if the cluster had put the group on
+    hold, or if the owner has lost its data.
     """
     spec = replicated_resource(view, group.id)
     if spec is None or spec.id not in view.replication:
@@ -72,10 +72,10 @@ def insert_primary_election(
 def move_off_node_with_lost_data(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
-    """Stop a group whose owner has lost the data of its replica, so that the cluster elects another primary.
+    """Stop a group whose owner has lost its replica's data, so that the cluster elects another primary.
 
-    Such an owner never starts the resource, so no failure would trigger a failover. The group stops even if no other
-    node can take it now, because an operator can accept data loss only during the election.
+    Without this step, the owner would never start the resource, and so never trigger a failover. The group stops even
+    if no other node can take it, because an operator can accept data loss only during the election.
     """
     view = placement_state.view
     spec, why = replicated_resource(view, group.id), primary_data_loss_reason(view, current)
@@ -150,7 +150,7 @@ def _with_newest_replica(
     accepted: Reason | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
-    """Assign the group to the node with the most advanced replica. `accepted` records consent to data loss."""
+    """Assign the group to the node with the most advanced replica. `accepted` says why data loss is allowed."""
     view = placement_state.view
     policy = durability_policy_of(view, found.spec)
     positions = without_never_primary(found.record, found.positions, policy)
@@ -184,11 +184,11 @@ def _with_newest_replica(
 
 
 def _accepted_loss(view: ClusterView, spec: ResourceSpec, current: Assignment) -> Reason | None:
-    """Return the operator's consent or the setting that permits data loss; None if the group must wait.
+    """Return why the group may promote a replica that could lack data, or None if the group must wait.
 
-    An operator's consent counts only if every previous primary is confirmed stopped. A paused primary could resume and
-    acknowledge more changes, which the consent does not cover. The setting `acceptable_loss` covers such changes too,
-    so it applies without that confirmation.
+    The setting `acceptable_loss=any` always allows this. An operator's one-time consent allows it only after every
+    previous primary is confirmed stopped. Otherwise a paused primary could resume and acknowledge more changes, which
+    the operator has not agreed to lose.
     """
     if spec.acceptable_loss == "any":
         return Reason(code="loss_acceptable", subject=spec.name)

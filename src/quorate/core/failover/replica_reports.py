@@ -64,7 +64,7 @@ def replica_reports(view: ClusterView, current: Assignment) -> ReplicaReports | 
 def position_report_deadline_s(
     view: ClusterView, current: Assignment, found: ReplicaReports, decision_time: DecisionTime
 ) -> float:
-    """Return the Unix time until which a primary election waits for position reports; 0.0 if none is due."""
+    """Return the Unix time until which a primary election waits for replicas to report; 0.0 if it need not wait."""
     up, statuses = view.authority.up(), view.replicas.get(found.spec.id, {})
     silent = (
         node
@@ -85,7 +85,7 @@ def position_report_deadline_s(
 def is_awaiting_standbys(view: ClusterView, found: ReplicaReports, cause: str) -> bool:
     """Return True if a healthy standby has not yet reported its position for a primary election.
 
-    In a switchover, the previous primary counts as a standby, so that the new primary does not start without it.
+    In a planned switchover, the old primary is also waited for, because it will become a standby.
     """
     members = {node for one in found.record.durability[-1:] for node in one.setting.members}
     members |= {one.primary for one in found.record.durability[-1:] if cause in {"moved", "drained", "failback"}}
@@ -103,7 +103,7 @@ def missing_replica_reasons(view: ClusterView, found: ReplicaReports) -> tuple[R
 
 
 def nodes_that_lost_data(view: ClusterView, spec: ResourceSpec) -> tuple[int, ...]:
-    """Return the live nodes whose replica should hold acknowledged changes, but is missing or rolled back."""
+    """Return the running nodes whose replica has lost committed data, because it is missing or was rolled back."""
     known = view.replication.get(spec.id)
     return tuple(
         node

@@ -16,7 +16,7 @@ def missing_secrets(device: FenceDevice) -> tuple[str, ...]:
 
 
 def can_fence_automatically(view: ClusterView, node: int, level: ProofLevel) -> bool:
-    """Return True if a fence device or watchdog can stop a lost `node` as `level` requires, with no operator."""
+    """Return True if a fence device or a watchdog can stop `node` as reliably as `level` requires."""
     # A fence device gives the strongest proof, but it does not work without its password.
     if any(not any(missing_secrets(device) for device in level) for level in fence_levels(view, node)):
         return True

@@ -45,7 +45,7 @@ def meets_proof_level(proof: StopProof, level: ProofLevel) -> bool:
 
 
 def resource_proof_level(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
-    """Return the evidence that a lost node has stopped which the resource needs before it can fail over."""
+    """Return the proof level (lease, watchdog or fenced) that a resource requires before it fails over."""
     if _is_on_replicated_disk(view, spec):
         return "lease"  # each node writes to a separate disk (decision 0267)
     return "watchdog" if spec.required_proof == "lease" and kill_unsafe_reason(view, spec) else spec.required_proof
@@ -67,7 +67,7 @@ def required_proof_level(view: ClusterView, group: str) -> ProofLevel:
 
 
 def fencing_shortfall(view: ClusterView, group: str) -> FencingShortfall | None:
-    """Return the actual and required evidence if the group's owner is down but not sufficiently fenced; else None."""
+    """Return what fencing is still missing before a lost owner's group may fail over; None if nothing is."""
     known = view.assignments.get(group)
     if known is None or group not in view.groups:
         return None
@@ -98,7 +98,7 @@ def unfenced_primaries(view: ClusterView, group: str) -> tuple[FencingShortfall,
 def groups_needing_fencing(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the ids of the groups that need the lost `node` to be fenced.
 
-    These groups cannot fail over yet, or had their primary on `node`, so that an operator cannot yet accept data loss.
+    A group needs fencing before it can fail over, or before an operator may accept the loss of its primary's data.
     """
     previous = {group for group in view.groups if any(one.node == node for one in unfenced_primaries(view, group))}
     return tuple(sorted(previous.union(groups_awaiting_fencing(view, node))))

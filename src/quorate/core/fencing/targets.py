@@ -1,8 +1,7 @@
 """Decide which nodes must be fenced, which node calls the fence agents, and in which order the devices are tried.
 
-A node is fenced only after a peer has marked it in etcd as suspected to be down (design §4 rule 10, decision 0061). For
-redundancy, both this peer and the coordinator (the leader node) call the fence agents. Fencing a node twice does no
-harm.
+A node is fenced only after a peer has recorded in etcd that it suspects the node (design §4 rule 10, decision 0061).
+For redundancy, both that peer and the cluster's coordinator call the fence agents. Fencing twice does no harm.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ FenceLevel = tuple[FenceDevice, ...]
 
 
 class FenceTarget(LocalValue):
-    """A node that must be fenced. The ids tie the fencing to one failure of that node."""
+    """A node that must be fenced. `incarnation` and `suspicion` identify the failure that requires the fencing."""
 
     node: int
     incarnation: str
@@ -73,16 +72,16 @@ def fence_targets(view: ClusterView, me: int, *, leads: bool) -> tuple[FenceTarg
 
 
 def _is_back(view: ClusterView, record: MemberRecord) -> bool:
-    """Return True if a suspected node has restarted and asks to join, so that its old resources have stopped."""
+    """Return True if a node has restarted and asks to rejoin, which shows that its old resources have stopped."""
     join_request = view.authority.joins.get(record.node)
     return join_request is not None and join_request.record.incarnation != record.incarnation
 
 
 def fencing_delay_s(view: ClusterView, target: FenceTarget, timings: Timings) -> float:
-    """Return how many seconds a node must have been suspected to be down before it is fenced.
+    """Return the seconds to wait between suspecting that a node is down and fencing it.
 
-    The delay lets a live node show through etcd that it is up. It is normally two etcd commit timeouts. If the node's
-    heartbeats are known to be blocked, it is one lease duration.
+    The delay gives a live node time to refute the suspicion in etcd. The delay is two etcd commit timeouts, or one
+    lease duration if the node's heartbeats are known to be blocked.
     """
     if not target.suspicion:
         return 0.0
@@ -99,9 +98,10 @@ def fence_action(level: FenceLevel, device: FenceDevice) -> FenceAction:
 
 
 def still_needs_fencing(view: ClusterView, target: FenceTarget) -> bool:
-    """Return True if the target is still suspected to be down, or is down and groups wait for its fencing.
+    """Return True if the target node must still be fenced.
 
-    A node that is down and asks to join again needs no fencing.
+    A suspected node must be fenced. A node already declared down must be fenced only if groups wait for that, and the
+    node has not asked to rejoin.
     """
     node = target.node
     known = view.authority.members.get(node)
@@ -111,7 +111,7 @@ def still_needs_fencing(view: ClusterView, target: FenceTarget) -> bool:
 
 
 def matches_fence_target(record: MemberRecord, target: FenceTarget) -> bool:
-    """Return True if a node's member record is still in the state for which `target` was chosen for fencing."""
+    """Return True if a node's membership record still shows the failure for which `target` was created."""
     suspicion = record.suspicion
     if not target.suspicion:
         return record.state == "down" and record.incarnation == target.incarnation and record.attestation is None

@@ -20,7 +20,7 @@ Transaction = tuple[tuple[Guard, ...], tuple[Put, ...]]
 
 
 def watchdog_timeout_s(view: ClusterView, node: int, incarnation: str) -> float:
-    """Return the node's watchdog timeout in seconds during the given membership session; 0.0 if none was armed."""
+    """Return the node's watchdog timeout in seconds, or 0.0 if the node armed no watchdog after joining."""
     known = view.watchdogs.get(node)
     return known.record.timeout_s if known is not None and known.record.incarnation == incarnation else 0.0
 
@@ -36,7 +36,7 @@ class WatchdogTimers:
         self._begun.clear()
 
     def step(self, view: ClusterView, now: float) -> tuple[Transaction, float | None]:
-        """Return a transaction (often empty) that records completed watchdog resets, and the next timer's deadline."""
+        """Return a transaction that marks nodes with an expired watchdog timer as fenced, and the next deadline."""
         coordinator = view.authority.coordinator
         waiting = {}
         for node, known in view.authority.members.items():

@@ -1,4 +1,4 @@
-"""Predict what would happen if a node, a site or the quorum resource were lost.
+"""Predict what would happen if a node, a site, or the witness or quorum disk were lost.
 
 The lost nodes are marked as down in a copy of the cluster state. Each is assumed to be fenced by the strongest method
 available for it: a fence device, else a watchdog, else lease expiry.
@@ -48,9 +48,9 @@ def predict_loss(
     *,
     needs_majority: bool = True,
 ) -> LossForecast:
-    """Predict the effects of losing the voters in `lost`: nodes, or the quorum resource.
+    """Predict the effects of losing the voters in `lost`, which can be nodes, the witness or the quorum disk.
 
-    If `needs_majority` is False, the cluster is assumed to keep its quorum.
+    If `needs_majority` is False, skip the quorum check and assume that the cluster keeps quorum.
     """
     lost_voters = tuple(sorted(set(lost)))
     keeps = not needs_majority or keeps_quorum_without(view, lost_voters)
@@ -81,7 +81,7 @@ def predict_loss(
 
 
 def _net_steps(before: ClusterView, after: ClusterView, found: Prediction) -> Iterator[ForecastStep]:
-    """Yield one forecast step per group, which summarizes the net effect of all that group's steps."""
+    """Merge each group's predicted steps into one step with the net effect, such as a move, and yield it."""
     steps: dict[str, list[ForecastStep]] = {}
     for step in found.steps:
         if not step.anyway:

@@ -96,7 +96,7 @@ class _TargetSearch:
         self.nodes += quarantined_joining_nodes(self.placement_state.view, self.placement_state.wall_s)
 
     def has_other_target(self, group: GroupSpec, owner: int) -> bool | None:
-        """Return True if another node could take the group; None if no more checks are allowed."""
+        """Return whether a node other than `owner` could take the group; None if the search budget is used up."""
         placement_state = self.placement_state
         if group.affinity_enforced and affinity_nodes(placement_state, group) == {owner}:
             # the colocated groups would be lost with this one, and move together with it

@@ -18,8 +18,8 @@ from quorate.model.resources.workload import Assignment, Reason
 def predicted_replica_statuses(view: ClusterView, assignment: Assignment) -> Iterator[tuple[str, Value]]:
     """Yield the etcd key and status that each intact, live replica would report in a primary election.
 
-    The prediction assumes that synchronous standbys have all changes (decision 0202). If the primary stops cleanly, its
-    other standbys have them too. A replica that lags far behind lacks changes, unless all replicas lag.
+    Synchronous standbys are assumed to be up to date (decision 0202). So are asynchronous standbys, if the primary
+    stops cleanly. A standby with a large replication lag is instead assumed to rank below those without one.
     """
     spec = replicated_resource(view, assignment.group)
     known = view.replication.get(spec.id) if spec is not None else None
@@ -42,7 +42,7 @@ def predicted_replica_statuses(view: ClusterView, assignment: Assignment) -> Ite
 
 
 def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> tuple[str, ...]:
-    """Return the groups whose primary still runs in `after`, but has lost a standby that its commits require."""
+    """Return the groups whose commits would block in `after`, but not in `before`, for lack of standbys."""
     specs = (after.resources[one].record for one in after.replication.keys() & after.resources.keys())
     return tuple(
         sorted(spec.group for spec in specs if missing_standbys(after, spec) and not missing_standbys(before, spec))

@@ -111,9 +111,9 @@ def predict(
 ) -> Prediction:
     """Predict the effects of a change. `changed_copy` is a copy of `current_view` that contains the change.
 
-    This function modifies `changed_copy`. If `leads` is False, there is no coordinator, and only the owners act. If
-    `leases_expire` is True, no node can renew its lease, so every owner stops its groups. `baseline` is the result of
-    `predict_baseline`, if the caller already has it.
+    This function modifies `changed_copy`. `leads` says whether the cluster has a coordinator that can move groups. With
+    `leases_expire`, every node loses its lease and stops its groups. `baseline` is an optional, precomputed result of
+    `predict_baseline`.
     """
     baseline = predict_baseline(current_view, decision_time) if baseline is None else baseline
     found = _Simulation(changed_copy, decision_time).run(leads=leads, leases_expire=leases_expire)

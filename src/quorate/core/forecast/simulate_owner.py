@@ -32,9 +32,9 @@ class OwnerAction(LocalValue):
 
 
 def is_assignment_satisfied(view: ClusterView, assignment: Assignment) -> bool:
-    """Return True if a group is already in its desired state, so that its owner need not be simulated.
+    """Return True if a group is already in the state that `assignment` requests.
 
-    This is only a fast path: it may return False although the owner would do nothing.
+    The forecast uses this quick check to skip a simulation. False does not prove that anything would start or stop.
     """
     status = view.group_status(assignment)
     members, intent = view.resources_of.get(assignment.group, {}), view.intent(assignment.group)

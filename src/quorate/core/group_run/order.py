@@ -56,14 +56,14 @@ class ResourceOrder:
     # ---------------------------------------------------------------- start
 
     def dependencies_are_met(self, spec: ResourceSpec) -> bool:
-        """Return True if each clause of the resource's dependency expression has a resource that stays online."""
+        """Return True if each of the resource's dependencies is met by a resource that will stay online."""
         return all(any(p in self.staying_online for p in part) for part in spec.depends_on)
 
     def may_start(self, spec: ResourceSpec) -> bool:
         """Return True if the resource may start now.
 
-        All its dependencies must be met, and none may still be starting. The resources in `starts_after` must have
-        finished starting. Dependent resources that are stopping must have stopped.
+        All its dependencies must be met. It also waits while a dependency or a resource in `starts_after` is starting,
+        and while a resource that depends on it is stopping.
         """
         pending = any(self._pending(p) for part in spec.depends_on for p in part)
         if pending or not self.dependencies_are_met(spec) or any(self._will_start(r) for r in spec.starts_after):
@@ -79,7 +79,7 @@ class ResourceOrder:
         return run is not None and (run.state == "starting" or run.requested_state == "online")
 
     def _will_start(self, resource: str) -> bool:
-        """Return True if the resource is starting, or will once its dependencies are online; False if it failed."""
+        """Return True if the resource is starting, or will start once its dependencies are online."""
         if resource not in self._will_start_known:
             self._will_start_known[resource] = False  # in case of a dependency cycle
             self._will_start_known[resource] = self._find_will_start(resource)
@@ -101,7 +101,7 @@ class ResourceOrder:
     def may_stop(self, resource: str) -> bool:
         """Return True if the resource may stop now, because all resources that depend on it have stopped.
 
-        It also waits for any stopping resource that lists it in `starts_after`.
+        A stopping resource that lists `resource` in `starts_after` must also have stopped.
         """
         for other in self._needing(resource):
             if not self._is_stopped(other.id):
@@ -127,8 +127,8 @@ class ResourceOrder:
     def affects_group(self, resource: str) -> bool:
         """Return True if a failure of this resource counts as a failure of the group (behaviours 03 §3.2).
 
-        A failure does not count if an OR dependency has an alternative that is online or may still come online. The
-        failure of a non-critical resource counts only if a critical resource depends on it.
+        The failure counts if the resource is critical, or if a critical resource depends on it. The exception is a
+        resource in an OR dependency whose alternative is online or may still come online.
         """
         if resource not in self._affects_group_known:
             self._affects_group_known[resource] = False  # in case of a dependency cycle
@@ -148,8 +148,7 @@ class ResourceOrder:
     def is_spare(self, resource: str) -> bool:
         """Return True if the resource cannot run on this node, but the group has an alternative to it.
 
-        An example is an IP address for another subnet in an OR dependency. A resource that has failed here never
-        counts.
+        An example is an IP address for another subnet in an OR dependency. A failed resource is never a spare.
         """
         return self._cannot_run_here(resource) and self._has_substitute(resource)
 

@@ -54,7 +54,7 @@ def terminate_failed_resources(
 
 
 def _suspend_check(spec: ResourceSpec, run: ResourceTracker, now: float, *, on: bool) -> None:
-    """Ignore health check results if `on` is True. When it turns False, wait for a fresh result."""
+    """Ignore a resource's health check while `on` is True. Afterwards, only new results count."""
     if on and spec.health_check:
         run.check_counts_at = math.inf
     elif run.check_counts_at == math.inf:
@@ -62,7 +62,7 @@ def _suspend_check(spec: ResourceSpec, run: ResourceTracker, now: float, *, on: 
 
 
 def _fail_by_check(spec: ResourceSpec, run: ResourceTracker, now: float) -> None:
-    """Mark a resource failed if its health check fails, unless the check never passed and may be misconfigured."""
+    """Mark a resource failed if its health check fails. A check that has never passed is ignored."""
     check = run.check
     if check is None or check.state != "failed" or not run.check_is_proven:
         return
@@ -92,7 +92,7 @@ def failover_reason(
     *,
     is_first_start: bool,
 ) -> Reason | None:
-    """Return the reason for a failover if a resource that the group needs has no restart left; else None.
+    """Return why the group must fail over, such as a resource with no restarts left; otherwise None.
 
     `is_first_start` is True if the group has not worked since a user started it.
     """
@@ -126,9 +126,9 @@ def _may_try_other_nodes(
 ) -> bool:
     """Return True if a resource that was never online with its current settings may cause a failover.
 
-    The settings may be wrong, so the failover normally waits for the first retry. A resource that has never worked at
-    all must not move a running group. Nor may it move a group with replicated data, because this node may have the only
-    copy (decision 0271).
+    The settings may be wrong, so the failover normally waits for one retry. A resource that has never been online at
+    all must not move a running group. It must not move a replicated group either, because this node may have the only
+    copy of the data (decision 0271).
     """
     if run.proven_digests and (run.failed_while_proven or run.counts.retries):
         return True

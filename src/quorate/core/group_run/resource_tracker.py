@@ -86,7 +86,7 @@ class ResourceTracker(MutableState):
     """When the owner told the host to stop the resource gracefully; None if the host is not doing so."""
 
     def set_state(self, state: ResourceState, detail: str, flags: ResourceFlags = EMPTY_RESOURCE_FLAGS) -> None:
-        """Record the resource's new state, after a report from the process that runs it or that process's exit."""
+        """Record the resource's new state. Call this when its managing process reports a state or exits."""
         self.flags = flags
         if self.failing and state in STOPPED_STATES:
             state, detail = ("failed", self.failing) if state == "offline" else (state, detail)
@@ -128,9 +128,9 @@ class ResourceTracker(MutableState):
     def record_check_pass(
         self, spec: ResourceSpec, group_digest: str, proven_anywhere: frozenset[str], now: float
     ) -> None:
-        """Record whether the health check has passed with the group configuration `group_digest`.
+        """Record whether the resource's health check has ever passed with the group's current configuration.
 
-        A change to any resource of the group invalidates earlier passes, because the check may use that resource.
+        `group_digest` is a hash of that configuration, which includes all resources that the check might use.
         """
         passes = self.check is not None and self.check.state == "passing"
         if self._group_digest not in {"", group_digest}:
@@ -146,7 +146,7 @@ class ResourceTracker(MutableState):
 
     @property
     def effective_digest(self) -> str:
-        """The digest of the spec with which the resource runs, or would start."""
+        """The hash of the spec that the running resource was started with; if it is stopped, of its current spec."""
         return self.digest if self.known and self.state in STOPPED_STATES else self.starting_digest or self.digest
 
     @property
@@ -157,7 +157,7 @@ class ResourceTracker(MutableState):
 
     @property
     def check_is_proven(self) -> bool:
-        """True if the current health check has passed once, on any node."""
+        """True if the current health check has passed at least once on some node."""
         return self._check_proof in self.proven_checks
 
     @property
@@ -171,7 +171,7 @@ class ResourceTracker(MutableState):
 
     @property
     def must_not_fence_node(self) -> bool:
-        """True if a failed stop must not fence the node, because the resource never came online with this spec."""
+        """True if the resource never came online with its spec. A failed stop then does not lead to fencing."""
         return (self.starting_digest or self.digest) not in self.proven_digests
 
     def reset_to_offline(self) -> None:
@@ -216,7 +216,7 @@ class ResourceTracker(MutableState):
         self.start_ms, self.stop_ms = known.start_ms, known.stop_ms
 
     def status(self, now: float, wall_s: float) -> ResourceStatus:
-        """Return the status of the resource, with wall-clock timestamps for new changes."""
+        """Return the resource's status. State changes and failures since the last call get the timestamp `wall_s`."""
         if self.changed:
             self.changed, self.changed_at_s = False, round(wall_s, 3)
         if self.has_new_failure:

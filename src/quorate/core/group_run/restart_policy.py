@@ -1,13 +1,10 @@
 """Decide when a failed resource is started again on the same node (behaviours 03 §7.3 and §7.4).
 
-A failed resource first gets quick *restarts*. `RestartCounts.no_restart_reason` says why these have ended:
+A failed resource is first restarted quickly, up to its restart threshold. These restarts are suspended while the node
+is paused. They are skipped if the resource reports that it cannot start.
 
-- `exhausted`: the restart threshold is reached, or restarts are disabled
-- `paused`: the node is paused; restarts continue when the node is resumed
-- `cannot`: the resource reported that it cannot start on this node, or on any node
-
-After `exhausted` or `cannot`, slower *retries* follow indefinitely, unless restarts or retries are disabled. The retry
-delay doubles from 30 s up to `retry_period_on_failure_ms` (decision 0215).
+Once the quick restarts are used up or skipped, the resource is retried indefinitely with exponential backoff. The delay
+doubles from 30 s up to `retry_period_on_failure_ms` (decision 0215). Disabling restarts also disables retries.
 """
 
 from __future__ import annotations
@@ -149,7 +146,7 @@ def counts_after_online(counts: RestartCounts) -> RestartCounts:
 
 
 def requires_failover(counts: RestartCounts, spec: ResourceSpec, failure: FailedState) -> bool:
-    """Return True if the resource cannot run on this node, or has no restart left and is set to fail over."""
+    """Return True if the resource's restart policy calls for a failover after this failure."""
     if failure == "cannot_here":
         return True
     return failure == "failed" and spec.restart_action == 2 and counts.no_restart_reason in {"exhausted", "paused"}

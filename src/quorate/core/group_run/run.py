@@ -124,7 +124,7 @@ class GroupController:
         return next((members[r].name for r in stuck if r in members and members[r].stop_failure_action == "fence"), "")
 
     def resource_with_hanging_disk(self, members: Mapping[str, ResourceSpec]) -> str:
-        """Return the name of a resource that should fail over but cannot stop, because its disk hangs; or ""."""
+        """Return the name of a critical resource whose failover is blocked by hung disk I/O, or "" if there is none."""
         stuck = (r for r, run in self.resources.items() if run.known and run.flags.disk_hangs)
         specs = (members[r] for r in stuck if r in members)
         return next((spec.name for spec in specs if spec.critical and spec.restart_action == 2), "")
@@ -225,7 +225,7 @@ class GroupController:
         return tuple(commands), status, min(due, default=None)
 
     def spec_for_host(self, spec: ResourceSpec) -> ResourceSpec:
-        """Return `spec`, with fencing after a failed stop disabled if the resource never ran with this spec."""
+        """Return the spec to run the resource with. Fencing on a failed stop is off until the spec has worked once."""
         run = self.resources.get(spec.id)
         if spec.stop_failure_action == "fence" and run is not None and run.must_not_fence_node:
             return replace(spec, stop_failure_action="end")

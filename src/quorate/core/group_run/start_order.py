@@ -1,8 +1,8 @@
 """Decide whether a group must wait before it starts (behaviours 03 §11 to §13).
 
-A group always waits until its systemd units are under cluster control on all nodes (decision 0162). It then waits for
-its start delay, its dependencies, higher-priority groups, and the limit on concurrent starts. A user can override these
-four waits. The built-in group with the cluster's own virtual IP skips them (decision 0174).
+A group always waits until all nodes ensure that only the cluster can start its systemd units (decision 0162). It then
+waits for its start delay, its dependencies, higher-priority groups, and the limit on concurrent starts. A user can
+override these four waits. The built-in group with the cluster's own virtual IP skips them (decision 0174).
 
 Only starts are affected: a running group keeps running if a group that it depends on fails.
 """
@@ -110,13 +110,13 @@ class StartOrder:
         return f"group {self.view.groups[provider].record.name}" if provider in self.view.groups else provider
 
     def _ready_s(self, provider: str, never_s: float) -> float:
-        """Return the time at which the group or group set `provider` is ready; `never_s` if that is unknown."""
+        """Return when dependents of the group or group set `provider` may start; the fallback `never_s` if unknown."""
         if provider in self.view.sets:
             return self._set_ready_s(self.view.sets[provider].record, never_s)
         return 0.0 if provider not in self.view.groups or self.is_online(provider) else never_s
 
     def is_online(self, group: str) -> bool:
-        """Return True if the group should be online and all its required resources are online."""
+        """Return True if the group has resources that should be online, and is in that desired state."""
         return self._online_since_s(group) is not None
 
     def _online_since_s(self, group: str) -> float | None:

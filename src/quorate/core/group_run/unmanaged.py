@@ -28,10 +28,10 @@ def unmanaged_servers_status(view: ClusterView, node: int) -> UnmanagedServersSt
 
 
 def unmanaged_server_obstacle(view: ClusterView, owner: int, members: Iterable[ResourceSpec]) -> Reason | None:
-    """Return why the resources `members` must not start; None if they may.
+    """Return why a group's resources (`members`) must not start on the node `owner`, or None if they may.
 
-    A resource must not start if it already runs outside the cluster. A VM also waits until the other nodes have
-    checked.
+    A resource is blocked while its server runs outside the cluster's control. A VM is also blocked until every other
+    node has searched for a running instance of it.
     """
     for spec in members:
         is_machine = spec.type == VIRTUAL_MACHINE_TYPE
@@ -58,8 +58,8 @@ def decide_vm_action(
 ) -> VmAction:
     """Decide whether a VM found running on `node` belongs to the cluster, or must be reported or stopped.
 
-    `is_guarded` is False if the VM was already running when monitoring began. Such a VM may be the only instance, so it
-    is stopped only if `node` has no lease or the cluster runs the VM elsewhere.
+    `is_guarded` is True if the cluster was already watching for this VM before it started. An unguarded VM may be the
+    only instance. So it is stopped only if `node` has no lease, or if the cluster runs the VM on another node.
     """
     if lease == "missing":
         return "stop" if may_stop else "report"

@@ -32,7 +32,7 @@ class TrafficWithdrawal(LocalValue):
     def reasons(
         self, members: Mapping[str, ResourceSpec], runs: Mapping[str, ResourceTracker], wanted: Mapping[str, bool]
     ) -> dict[str, Reason]:
-        """Return the ingress resources to take offline because this clone instance is unhealthy, with reasons."""
+        """If this clone instance is unhealthy, map its routed IPs and probe ports to the reason to stop them."""
         needing = self._ingress_and_dependents(members)
         servers = (spec for own, spec in members.items() if own not in needing and wanted[own] and spec.critical)
         broken = (Reason(code="server_not_ready", subject=spec.name) for spec in servers if not _works(runs[spec.id]))
@@ -66,7 +66,7 @@ def ingress_resources(view: ClusterView, group: str) -> frozenset[str]:
 
 
 def plan_traffic_withdrawal(view: ClusterView, assignment: Assignment) -> TrafficWithdrawal | None:
-    """Return what a clone instance takes offline when unhealthy; None if no other instance is healthy."""
+    """Return the resources that a clone instance must stop to shed traffic; None if no other instance is healthy."""
     if not (entries := ingress_resources(view, assignment.group)):
         return None
     group, status = view.groups[assignment.group].record, view.group_status(assignment)

@@ -1,7 +1,7 @@
 """Decide when the next scheduled backup is due, and report problems with scheduled backups (decision 0074).
 
-The backup status is in etcd, so any node can continue the schedule. A failed backup is retried after
-`BACKUP_RETRY_INTERVAL_S`, or after the configured backup interval if that is shorter.
+The backup status is in etcd, so any node can continue the schedule. A failed backup is retried after at most
+`BACKUP_RETRY_INTERVAL_S`.
 """
 
 from __future__ import annotations

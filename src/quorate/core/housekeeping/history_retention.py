@@ -27,7 +27,7 @@ class HistoryRecordRef(LocalValue):
 def records_to_delete(
     entries: Iterable[HistoryRecordRef], now_s: float, *, keep_days: int, keep_number: int
 ) -> tuple[HistoryRecordRef, ...]:
-    """Return the history records that are older than `keep_days` or not among the newest `keep_number`.
+    """Return the history records that exceed the age limit `keep_days` or the count limit `keep_number`.
 
     Only the oldest records are returned, so the remaining history has no gaps.
     """

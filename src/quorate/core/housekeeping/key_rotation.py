@@ -25,8 +25,8 @@ def next_rotation_state(
 ) -> KeyRotation | None:
     """Return the next state of a key rotation, to be written to etcd; None if nothing changes now.
 
-    Nodes take turns, and the first one generates the new keys. If it fails before any peer has received them, the next
-    node generates different keys with a higher rotation number.
+    Nodes perform each step one at a time, and the first node generates the new keys. If that node fails before sharing
+    the keys, the next node generates new ones, with a higher rotation number.
     """
     if change.step == "done":
         return None
@@ -63,7 +63,7 @@ def nodes_with_new_keys(
 
 
 def has_missed_rotation(change: KeyRotation, progress: KeyRotationProgress) -> bool:
-    """Return True if a key rotation is recorded as done, but a node's `progress` shows it accepts old keys.
+    """Return True if a node still accepts the old keys, although the key rotation is recorded as done.
 
     Either the node was down during the last steps, or an evicted machine has tampered with the rotation record. An
     evicted machine can write to etcd until all nodes reject the old keys.
@@ -78,8 +78,8 @@ def newer_keys_from_peers(
 
     `held` are the node's current keys, `responses` the peers' keys by node number, and `others` the number of peers.
 
-    A response may come from an evicted machine. So a majority of the peers must agree if the responses conflict, or if
-    `store_works` says that etcd still accepts `held`. Raise `ConflictingKeys` if there is no such majority.
+    A response may come from an evicted machine. So a majority of the peers must agree if responses conflict, or if etcd
+    still accepts the current keys (`store_works`). Raises `ConflictingKeys` without that majority.
     """
     newer = {node: one for node, one in responses.items() if key_generation(one) > key_generation(held)}
     if all(_trust_each_other(held, one) for one in newer.values()):

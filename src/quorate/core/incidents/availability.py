@@ -99,7 +99,7 @@ def availability_updates(
 
 
 def _is_new(one: EndedInterruption, record: GroupAvailability) -> bool:
-    """Return True if `record` does not include the interruption yet, allowing for slightly different end times."""
+    """Return True if the outage `one` is not yet counted in `record`. End times are compared with a tolerance."""
     return one.until_s > record.until_s + (
         OUTAGE_END_TOLERANCE_S if one.interruption.since_s < record.until_s - OUTAGE_END_TOLERANCE_S else 0.0
     )
@@ -112,7 +112,7 @@ def record_quorum_loss(
     last: CoordinatorLastActive | None,
     wall_s: float,
 ) -> None:
-    """After a long loss of quorum, record that the groups' downtime began when quorum was lost.
+    """After a long loss of quorum, backdate the start of each group's outage to the time when quorum was lost.
 
     Groups that kept running without quorum are not affected.
     """

@@ -93,7 +93,7 @@ class InterruptionRecorder:
         self.ended = [one for one in self.ended if one.until_s > wall_s - INTERRUPTION_RETENTION_S]
 
     def _add_suspension(self, view: ClusterView, node: int, resumption: LeaseGapReport, wall_s: float) -> None:
-        """Record the downtime of a node's groups while the node had no lease. The node reports this afterwards."""
+        """Record the downtime that a node's groups had between the expiry and the renewal of the node's lease."""
         resumed_s = wall_s - resumption.ago_ms / 1000
         made = Interruption(since_s=resumed_s - suspension_downtime_s(resumption), cause="suspension")
         for group in (*resumption.frozen, *resumption.killed):
@@ -153,7 +153,7 @@ class InterruptionRecorder:
             self.open[group] = self.gap if self.gap is not None and is_from_before else one
 
     def _cause_and_owner(self, view: ClusterView, group: str, wall_s: float) -> tuple[InterruptionCause | None, int]:
-        """Return why a group is down, and the owner node. Just after a failover, that is the failed owner."""
+        """Return why a group is down, and its owner. Just after a failover, return the owner that failed."""
         cause, known = interruption_cause(view, group, wall_s), view.assignments.get(group)
         if known is None:
             return cause, 0
@@ -178,7 +178,7 @@ class InterruptionRecorder:
         )
 
     def _failure_time(self, view: ClusterView, node: int, wall_s: float) -> float:
-        """Return the time of a lost node's last heartbeat, or of its lease expiry if that was earlier."""
+        """Return the Unix time at which a lost node is assumed to have stopped serving clients."""
         last_s = min(self._silent_since_s.get(node, wall_s), self._stopped_s.get(node, (0.0, wall_s))[1])
         return min(last_s + serving_time_after_loss_s(view, node), wall_s)
 
@@ -229,7 +229,7 @@ def last_state_change_s(view: ClusterView, group: str) -> float:
 
 
 def last_failure_times(view: ClusterView, group: str) -> tuple[float, float]:
-    """Return (time of failure, time of last state change) for the group's most recently failed critical resource."""
+    """Return when a critical resource of the group last failed, and when that resource last changed its state."""
     known = view.assignments.get(group)
     report = view.facts.get((known.record.owner, group)) if known is not None else None
     statuses = report.record.resources if report is not None else {}

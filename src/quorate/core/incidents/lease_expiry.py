@@ -28,7 +28,7 @@ LEASE_REGAIN_REPORT_DELAY_S: Final = 0.5
 
 
 class _Lapse(MutableState):
-    """The local node's observations about its last period without a lease. Times are seconds since boot."""
+    """What this node observed during its most recent period without a lease. Times are seconds since boot."""
 
     incarnation: str
     since: float
@@ -90,7 +90,7 @@ class LeaseExpiryTracker:
 
     @property
     def due_at(self) -> float | None:
-        """The time (seconds since boot) at which to call `status` to report a regained lease; None if not needed."""
+        """When to call `status` to report a regained lease, in seconds since boot. None if no report is pending."""
         last = self._last
         return (
             last.resumed_at + LEASE_REGAIN_REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
@@ -169,7 +169,7 @@ def suspension_downtime_s(resumption: LeaseGapReport) -> float:
 
 
 def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: LeaseGapReport) -> bool:
-    """Return True if the group allows freezing, but its node had no lease for at least `suspend_timeout_s`."""
+    """Return True if the node was without a lease for longer than the group may stay frozen (`suspend_timeout_s`)."""
     known = view.groups.get(group)
     if known is None or suspend_obstacle(view, group):
         return False
@@ -201,10 +201,10 @@ def serving_time_after_loss_s(view: ClusterView, node: int) -> float:
 
 
 def seconds_since_lease_loss(view: ClusterView, record: MemberRecord, observer: int, wall_s: float) -> float:
-    """Return the seconds since the node in `record` lost its right to run resources; 0.0 if unknown.
+    """Return the seconds since the lease of the node in `record` ended; 0.0 if unknown.
 
-    `observer` is the calling node. The times in `record` are from the coordinator's clock, so only the coordinator
-    measures up to `wall_s`. Other nodes measure up to the time at which `record` was written.
+    The times in `record` come from the coordinator's clock. So the interval ends at `wall_s`, the current time, only if
+    the calling node `observer` is the coordinator. Otherwise it ends when `record` was written.
     """
     coordinator = view.authority.coordinator
     is_writer = coordinator is not None and coordinator.record.node == observer

@@ -202,7 +202,7 @@ class OpenIncident:
         )
 
     def _nodes(self) -> tuple[int, ...]:
-        """Return the nodes involved. In a node-failure incident, omit the nodes that only lost their lease."""
+        """Return the numbers of the nodes that the incident record lists as involved, sorted."""
         further = {
             "node_lost": [],
             "suspension": list(self.resumed),

@@ -122,9 +122,9 @@ class MoveRecorder:
             self._requests[key] = _Request(marker, revision)
 
     def _check_assignment(self, view: ClusterView, group: str, now_s: float, *, is_new: bool) -> None:
-        """Start tracking the group if it has begun to leave its node because of a request.
+        """Start tracking the group if a requested move of it has begun.
 
-        `is_new` is False after a full reload of the cache. The start of the move is then unknown, so it is not tracked.
+        `is_new` is True for a live update. Moves found in a full cache reload are ignored: their start time is unknown.
         """
         known = view.assignments.get(group)
         if known is None or not known.record.is_moving:
@@ -157,7 +157,7 @@ def _move_request_key(now: Assignment) -> str:
 
 
 def _record(view: ClusterView, revision: int, moves: _OpenMoves, now_s: float) -> PlannedMoves:
-    """Build the record of `moves`, merged with the stored record of earlier moves for the same request."""
+    """Build the record of `moves`, including any moves already stored for the same request."""
     known = view.planned_moves.get(revision)
     earlier = known.record if known is not None else PlannedMoves(revision=revision, groups=())
     groups = [group for group in earlier.groups if group.id not in moves.groups]

@@ -181,7 +181,7 @@ class IncidentRecorder:
     ) -> None:
         """Open an incident for a node that went down without a clean stop.
 
-        It begins at the node's last heartbeat or at `stopped_s` (the loss of its lease), whichever is earlier.
+        `stopped_s` is the time at which the node lost its lease.
         """
         seen = self._suspected.pop(member.node, None)
         if seen is not None and seen.incarnation != member.incarnation:
@@ -229,8 +229,8 @@ class IncidentRecorder:
     ) -> OpenIncident | None:
         """Return an open incident of other nodes that overlaps in time with the outage of `node`, or None.
 
-        `has_run` is True if `node` lost its lease but its machine kept running. The start of such an outage is
-        imprecise, so the comparison then allows an extra tolerance of one lease duration.
+        `has_run` is True if the machine of `node` kept running after its lease expired. The outage's start time is then
+        imprecise, so the tolerance grows by one lease duration.
         """
         lease_s = timings_of(view.cluster_spec).lease_s
         for known in self._open.values():
@@ -273,7 +273,7 @@ class IncidentRecorder:
         self._open[made.id] = made
 
     def _add_isolation(self, view: ClusterView, node: int, resumption: LeaseGapReport, now_s: float) -> None:
-        """Record that a lost node was only partitioned. If all lost nodes were, reclassify the incident."""
+        """Record that `node` was partitioned, not down. Reclassify incidents in which no node was really down."""
         for known in self._open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
                 known.resumed[node] = resumption
@@ -399,9 +399,10 @@ def _failing(view: ClusterView, group: str, status: GroupStatus) -> tuple[str, s
 
 
 def _is_late_retry(view: ClusterView, now: Assignment, status: GroupStatus) -> bool:
-    """Return True if the group's failure only repeats an earlier one.
+    """Return True if the group's failure only repeats an earlier failure, and so is no new incident.
 
-    That is the case after a failed retry, or soon after the group has exceeded its failover limit.
+    A failure is a repeat if the failed resource was already retried, or if the group has just exceeded its failover
+    limit.
     """
     limit = failover_limit(view, view.groups[now.group].record)
     is_beyond = now.cause == "resource_failed" and len(failovers_since_reset(view, now)) > limit

@@ -41,7 +41,7 @@ class AffectedGroup(MutableState):
 
     @property
     def done(self) -> bool:
-        """True if the group has reached a final state, or if a newer incident covers it."""
+        """True if the incident has ended for this group, or a newer incident now tracks the group."""
         return self.done_s is not None
 
     def finish(self, outcome: IncidentOutcome, now_s: float, why: str = "") -> None:

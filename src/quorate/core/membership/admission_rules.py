@@ -1,6 +1,6 @@
 """Decide which nodes may not join now, because of eviction, version or quarantine (behaviours 02).
 
-`core.authority` enforces the result. Callers must not assume that a rejected node runs no resources.
+`core.authority` enforces the decision. A node that may not join can still be running resources.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def nodes_barred_from_joining(view: ClusterView, wall_s: float) -> frozenset[int
 
 
 def is_quarantine_overridden(view: ClusterView, node: int, wall_s: float) -> bool:
-    """Return True if the node may join despite quarantine, because quorum or a stopped group needs it."""
+    """Return True if a quarantined node may join, because the cluster needs it for quorum or to run a group."""
     voters = view.authority.voters
     if node in voters and not has_majority(voters, view.voters_up() - {node}):
         return True

@@ -26,7 +26,7 @@ def etcd_versions(view: ClusterView) -> EtcdVersions:
 
 
 def etcd_upgrade_problems(known: EtcdVersions, machine: str, offered: str) -> list[Problem]:
-    """Return a list with one problem if etcd on `machine` must not change to version `offered`; else empty."""
+    """Return an error if it is unsafe to change etcd on `machine` to the version `offered`."""
     step = check_etcd_upgrade(known, offered)
     if step is None:
         return []
@@ -39,7 +39,7 @@ def etcd_upgrade_problems(known: EtcdVersions, machine: str, offered: str) -> li
 
 
 def installed_etcd_problems(view: ClusterView, node: int) -> list[Problem]:
-    """Return a list with one problem if the etcd version installed on `node` is unsafe to start; else empty."""
+    """Return an error if the etcd version installed on `node` is unsafe to start."""
     known = view.nodes.get(node)
     installed = reported_software(view, node).etcd.installed
     return etcd_upgrade_problems(etcd_versions(view), known.record.name, installed) if known is not None else []

@@ -45,9 +45,9 @@ NO_EVICTION_STEP: Final = EvictionWait()
 
 
 def vote_removal_obstacle(view: ClusterView, node: int) -> str:
-    """Return the reason that blocks removing the node's etcd vote now; empty if nothing does.
+    """Return why the node's etcd vote cannot be removed now, or "" if it can.
 
-    The removal must be safe whether or not a pending vote change has taken effect (decision 0014).
+    The remaining voters must keep quorum, whether or not a pending change of voters takes effect (decision 0014).
     """
     up = view.able_to_vote()
     settled, pending = view.authority.voters, view.authority.pending_voters
@@ -96,9 +96,9 @@ def is_ready_for_eviction(view: ClusterView, node: int) -> bool:
 def next_eviction_step(
     view: ClusterView, node: int, member: int | None, statuses: Sequence[str], at: str, at_s: float
 ) -> EvictionStep:
-    """Return the next step of the eviction of a node.
+    """Return the next step of a node's eviction: wait, or execute a transaction.
 
-    `member` is the id of the node's etcd member. `statuses` are the keys of all status records of the node.
+    `member` is the id of the node's etcd member, if any. `statuses` lists the etcd keys of the node's status records.
     """
     known, intent = view.nodes.get(node), view.node_intents.get(node)
     coordinator = view.authority.coordinator

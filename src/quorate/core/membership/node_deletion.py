@@ -39,9 +39,9 @@ def eviction_tombstone(eviction: EvictionRequest, spec: NodeSpec, at: str, at_s:
 def node_cleanup_writes(
     view: ClusterView, node: int, statuses: Sequence[str], guards: list[Guard]
 ) -> tuple[list[Write], bool]:
-    """Return (writes, is complete) for removing an evicted node from etcd's statuses and owner lists.
+    """Return the etcd writes that delete an evicted node's status records and remove it from owner lists.
 
-    The flag is False if another transaction must follow. The preconditions of the writes are appended to `guards`.
+    The second result is True if these writes complete the cleanup. Their preconditions are appended to `guards`.
     """
     writes, size = list[Write](), 0
     for write, unchanged in _references(view, node, statuses):

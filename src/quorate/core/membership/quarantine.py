@@ -49,7 +49,7 @@ class SharedOutageTracker:
     def handle_report(self, view: ClusterView, report: SentinelReport, profile_lease_s: float) -> None:
         """Update the set of nodes that share this node's outage, from a report of the lease supervisor.
 
-        An isolation of this node counts as an outage after `profile_lease_s`, even if its own lease lasts longer.
+        An outage also begins when this node hears no peer and has not renewed its lease for `profile_lease_s` seconds.
         """
         if report.lease_until != self._lease_until:
             self._lease_until, self._renewed_at = report.lease_until, report.now
@@ -160,7 +160,7 @@ def quarantine_of(view: ClusterView, node: int, wall_s: float) -> Quarantine | N
 
 
 def quarantined_joining_nodes(view: ClusterView, wall_s: float) -> list[int]:
-    """Return the quarantined nodes that want to join and send heartbeats. A join request alone may be stale."""
+    """Return the quarantined nodes that have asked to join and are still sending heartbeats."""
     up = view.authority.up()
     asking = (node for node in sorted(view.authority.joins.keys() - up.keys()) if quarantine_of(view, node, wall_s))
     return [node for node in asking if any(node in (view.authority.reachable_peers(other) or ()) for other in up)]

@@ -26,9 +26,9 @@ class ReleaseRange(LocalValue):
 
 
 def compatible_release_range(active: Iterable[SoftwareInfo]) -> ReleaseRange | None:
-    """Return the range of releases that are compatible with all nodes in `active`; None if it is empty.
+    """Return the range of releases that are compatible with all nodes in `active`; None if `active` is empty.
 
-    The range begins at the oldest release that every node supports, and ends at the oldest release that any node runs.
+    `lowest` is the oldest release that every node supports. `highest` is the oldest release that any node runs.
     """
     found = tuple(active)
     if not found:
@@ -53,7 +53,7 @@ def functional_level(view: ClusterView) -> int:
 
 
 def newer_properties(kind: str, names: Iterable[str], release: int) -> list[str]:
-    """Return the properties in `names` that are newer than `release`, for an object of type `kind`."""
+    """Return those properties in `names` that were added to the object type `kind` after `release`."""
     return [name for name in names if release < PROPERTY_FUNCTIONAL_LEVELS.get((kind, name), 0)]
 
 
@@ -66,7 +66,7 @@ def functional_level_problems(view: ClusterView, kind: str, names: Iterable[str]
 
 
 def version_to_install(view: ClusterView) -> str:
-    """Return the version of Quorate that works together with all active nodes; empty if no node has reported it yet."""
+    """Return the Quorate version that a joining node should install: the oldest on any live node; "" if unknown."""
     return min(active_software(view), key=lambda software: software.release, default=SoftwareInfo()).version
 
 

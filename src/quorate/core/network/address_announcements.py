@@ -1,9 +1,9 @@
 """Decide when a node announces its IP addresses by gratuitous ARP or NDP (RFC 5227, RFC 4861).
 
-A cloned machine has the same IP addresses as the original, and can take over its entries in the neighbors' ARP caches.
-So a node announces its address on a network if no heartbeat has arrived there for half the failure detection timeout.
+A cloned machine has the same IP addresses as the original node, and can divert that node's traffic. So a node announces
+its address on a network if no heartbeat has arrived there for half the failure detection timeout.
 
-A machine that its peers have rejected as a clone announces much later, in case the original was powered off.
+A machine that its peers have rejected as a clone still announces, but only after a long delay.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class AnnouncementSchedule:
     def due(self, silent: Collection[str], now: float, *, refused: bool) -> tuple[str, ...]:
         """Return the networks on which the node must announce its address now.
 
-        No heartbeats arrive on the `silent` networks. `refused` is True if peers reject this machine as a duplicate.
+        `silent` lists the networks without incoming heartbeats. `refused` is True if peers reject this node as a clone.
         """
         self._silences = {network: self._silences.get(network) or _Silence(now) for network in sorted(silent)}
         found = []

@@ -1,7 +1,7 @@
 """Find pairs of live nodes between which heartbeats are blocked, for example by a firewall.
 
-Each node reports in etcd whose heartbeats it receives. A node that has just died or started looks blocked in these
-reports. So a pair counts as blocked only if the condition outlasts the time needed to declare a dead node down.
+Each node reports in etcd whose heartbeats it receives. Heartbeats are also missing briefly when a node dies or starts.
+So a pair counts as blocked only if heartbeats stay missing for longer than it takes to declare a node down.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def find_blocked_joiners(view: ClusterView) -> frozenset[NodePair]:
 
 
 def possibly_down_nodes(view: ClusterView) -> frozenset[int]:
-    """Return the unreachable nodes that would be declared down if the rate limit allowed it."""
+    """Return the unreachable nodes that still count as up, because too many nodes were declared down recently."""
     if view.authority.expulsions_left != 0:
         return frozenset()
     return frozenset(node for node, known in view.authority.up().items() if known.record.suspicion is not None)
@@ -89,7 +89,7 @@ class BlockedPairTimers:
         self._since: dict[tuple[NodePair, tuple[str, str], tuple[str, str]], float] = {}
 
     def update(self, view: ClusterView, now: float, timeout_s: float) -> frozenset[NodePair]:
-        """Return the node pairs whose heartbeats have been blocked for `timeout_s`. A rejoin restarts the timer."""
+        """Return the node pairs blocked for at least `timeout_s`. A pair's timer restarts if either node rejoins."""
         found = {
             (pair, _membership_state(view, pair[0]), _membership_state(view, pair[1]))
             for pair in find_blocked_pairs(view) | find_blocked_joiners(view)

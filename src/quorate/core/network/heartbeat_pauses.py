@@ -1,7 +1,7 @@
 """Pause the heartbeats between two nodes while no lease and no vote depends on them (decision 0268).
 
-A node pauses its heartbeats to a peer once it has seen that all networks to that peer work. The peer does not time out
-during the pause. When the pause ends, the node sends heartbeats until it has checked the networks again.
+A node pauses its heartbeats to a peer once it has seen that all networks to that peer work. It also suspends its
+timeout for that peer. When the pause ends, the node sends heartbeats until it has checked the networks again.
 
 Each node decides alone, so the two nodes need not agree. Use only the standard library here, because the lease
 supervisor (sentinel) imports this module.
@@ -19,7 +19,7 @@ class HeartbeatPauseTracker:
     """Tracks the peers whose heartbeats are currently paused. Times are seconds since this node booted."""
 
     def __init__(self, node: int, ignore_silence: Callable[[Peer, float], None]) -> None:
-        """`ignore_silence(peer, until)` is a callback that suspends the peer's heartbeat timeout until `until`."""
+        """Start with no pauses. The callback `ignore_silence(peer, until)` suspends a peer's heartbeat timeout."""
         self._node, self._ignore_silence = node, ignore_silence
         self._resting: dict[int, tuple[Peer, float]] = {}
         """For each node whose heartbeats are paused: its incarnation, and the end of the pause."""
@@ -35,9 +35,9 @@ class HeartbeatPauseTracker:
         return order.coordinator not in (self._node, peer.node) and peer in order.may_rest
 
     def record_heartbeat(self, heartbeat: Heartbeat, network: str, networks: Collection[str], now: float) -> bool:
-        """Record a heartbeat. Return True if it has now arrived on all `networks`, and its sender hears us.
+        """Record a heartbeat. Return True if it has now arrived on all `networks`, and its sender hears this node.
 
-        A new heartbeat ends any pause with its sender, so that a failed network is detected.
+        A new heartbeat also resumes any paused heartbeats to its sender, so that a failed network is detected.
         """
         node = heartbeat.sender.node
         newest, missing = self._awaited.get(node) or (None, set())
@@ -67,14 +67,14 @@ class HeartbeatPauseTracker:
             self.resume(node, now)
 
     def apply_order(self, order: SentinelDesiredState, now: float) -> bool:
-        """End the heartbeat pauses that the daemon's new `order` forbids. Return True if any pause ended."""
+        """Resume the paused heartbeats that the new desired state `order` requires. Return True if any resumed."""
         needed = [node for node, (peer, _) in self._resting.items() if not self.may_pause(order, peer)]
         for node in needed:
             self.resume(node, now)
         return bool(needed)
 
     def resume_on_fault(self, working: AbstractSet[object]) -> None:
-        """End all heartbeat pauses if any health indicator has disappeared from `working` since the last call."""
+        """End all heartbeat pauses if `working`, the set of healthy peers and networks, has lost an element."""
         previous, self._working = self._working, working
         if not previous <= working:
             self._resting = {node: (peer, 0.0) for node, (peer, _) in self._resting.items()}

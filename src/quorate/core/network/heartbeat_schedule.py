@@ -24,7 +24,7 @@ class HeartbeatSchedule:
         return min(self._due_at.values())
 
     def take_due(self, now: float, *, all_peers: bool) -> frozenset[float]:
-        """Restart the heartbeat timers that are due, and return their intervals. `all_peers` makes all due."""
+        """Restart the due heartbeat timers, or all timers if `all_peers` is True. Return their intervals in seconds."""
         due = frozenset(interval for interval, at in self._due_at.items() if all_peers or at <= now)
         for interval_s in due:
             self._due_at[interval_s] = now + interval_s

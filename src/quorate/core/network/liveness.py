@@ -78,7 +78,7 @@ class PeerMonitor:
         self._due = 0.0
 
     def ignore_silence(self, peer: Peer, until: float) -> None:
-        """Make `heard` return `peer` until `until`, even without heartbeats. `unreachable_peers` is unaffected."""
+        """Keep `peer` in the result of `heard()` up to the time `until`, even if it sends no heartbeats."""
         if peer in self._latest_heartbeats:
             self._latest_heartbeats[peer].excused_until = until
 
@@ -97,8 +97,7 @@ class PeerMonitor:
     def deadline(self, now: float) -> float | None:
         """Return the earliest time at which a monitored peer can time out; None if no peer can.
 
-        The result is cached, because this is called after every datagram. That is safe, because a heartbeat can only
-        postpone the deadline.
+        The result is cached. A cached deadline is never too late, because heartbeats only postpone timeouts.
         """
         if self._due <= now + self._quickest_s:
             due = [self._last(peer) + self._suspicion_s(peer) for peer in self._watched]

@@ -98,7 +98,7 @@ class _Path:
 
 
 class PeerPaths:
-    """Measures all paths from one node to its peers. Each peer has its own heartbeat interval and suspicion time."""
+    """Measures the latency and heartbeat loss from this node to each peer, separately for each network."""
 
     def __init__(self, paces: PeerTimings) -> None:
         self._paces = paces
@@ -111,7 +111,7 @@ class PeerPaths:
         self._networks: dict[int, tuple[str, ...]] = {}
 
     def ignore_silence(self, node: int, until: float) -> None:
-        """Ignore missing heartbeats of `node` until the time `until`, which is infinite during a heartbeat pause."""
+        """Ignore missing heartbeats from `node` until the time `until`. Infinity means until further notice."""
         self._excused_until[node] = until
         (self._resting.add if until == math.inf else self._resting.discard)(node)
 
@@ -135,9 +135,9 @@ class PeerPaths:
         self._paths = {key: self._paths.get(key) or _Path(since=now) for key in sorted(wanted)}
 
     def heard(self, node: int, network: str, start: int, serial: int, now: float) -> bool:
-        """Record a heartbeat. Return True if it arrived on a path that was marked as lost.
+        """Record a received heartbeat. Return True if it arrived on a network path that was marked as lost.
 
-        `start` is the start time of the sending process. When it changes, the serial numbers begin again.
+        `start` is the start time of the sending process. A new value means that its serial numbers have restarted.
         """
         path = self._paths.get((node, network))
         if path is None:
@@ -161,20 +161,20 @@ class PeerPaths:
         return found
 
     def record_datagram(self, node: int, network: str, now: float) -> None:
-        """Record that any datagram arrived from `node`, even one that is too old to show that the node is alive."""
+        """Record the arrival of any datagram from `node`, even a stale one that does not count as a heartbeat."""
         path = self._paths.get((node, network))
         if path is not None:
             path.received_at = now
 
     def is_any_late(self, now: float) -> bool:
-        """Return True if any path is late enough for etcd to be rerouted, but is not yet marked as lost."""
+        """Return True if a path's heartbeats are so late that etcd should avoid it, but it is not yet lost."""
         return any(
             not path.lost and self._silent_s(node, path.at, now) >= self._paces.of(node).path_timeout_s
             for node, _, path in self._active_paths()
         )
 
     def carry_large_packets(self, node: int) -> bool:
-        """Return True if no MTU probe from `node` is overdue, and all working paths carry large packets."""
+        """Return True if the MTU probes from `node` arrive on time, and no live path drops large packets."""
         if any(self._paths[node, network].since_large > HEARTBEATS_PER_MTU_PROBE for network in self._networks[node]):
             return False
         return all(path.lost or path.carries_large for path in self._paths.values())
@@ -190,7 +190,7 @@ class PeerPaths:
         return frozenset(network for _, network, _ in expected) - alive
 
     def record_size(self, node: int, network: str, *, large: bool, peer_gets_large: bool) -> None:
-        """Record the size of a heartbeat that arrived, and whether our large datagrams reach the peer."""
+        """Record whether a received datagram was MTU-sized, and whether the peer receives our MTU probes."""
         path = self._paths.get((node, network))
         if path is not None:
             path.since_large = 0 if large else path.since_large + 1
@@ -260,9 +260,9 @@ class PeerPaths:
         return tuple(found)
 
     def _losses(self, node: int, path: _Path, now: float, last_at: float) -> tuple[int, int]:
-        """Return how many recent heartbeats should have arrived on a path, and how many of them are missing.
+        """Return (expected, missing): the counts of recent heartbeats on one network path from `node`.
 
-        The expected count comes from the peer's serial numbers, plus the heartbeats that are overdue on all paths.
+        Losses show as gaps in the serial numbers. If the peer is silent on all paths, overdue heartbeats count too.
         """
         heartbeat_s = self._paces.of(node).heartbeat_s
         if not path.serials:

@@ -28,10 +28,10 @@ class RouteSelector:
     def candidates(
         self, node: int, networks: tuple[str, ...], working: tuple[str, ...], full_mtu: tuple[str, ...], now: float
     ) -> tuple[str, ...]:
-        """Return the networks to which the route to `node` should move, the best first; empty if it should stay.
+        """Return the networks to try for the route to `node`, best first; empty to keep the current route.
 
-        `networks` are the networks of the peer. `working` are the networks that deliver the peer's heartbeats.
-        `full_mtu` are the working networks that carry large packets, too.
+        `networks` are all networks of that node. `working` are those that deliver its heartbeats, and `full_mtu` are
+        the working networks that also carry large packets.
         """
         current = self.chosen.get(node)
         if current not in networks:

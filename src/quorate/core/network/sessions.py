@@ -5,8 +5,8 @@ its sender and its receiver. It also *echoes* the timestamp of the last heartbea
 echo, the receiver computes the round-trip time on its own clock.
 
 - A datagram proves the peer alive only if the round-trip time is within the failure detection timeout.
-- A session replaces a peer's current session only if its echo is recent, and newer than any echo of the current one.
-- A session with another boot id is rejected until the current session has timed out, because a real reboot takes time.
+- A peer's new session is accepted only if it echoes a recent timestamp, later than any that the old session echoed.
+- If the peer's boot id has changed, the old session must time out first, because a real reboot takes time.
 - If two sessions of one node are alive at once, the machine that is registered in etcd wins.
 
 The sender's IP address is ignored, because a node's addresses can change.
@@ -262,16 +262,16 @@ class PeerSessions:
 
     @staticmethod
     def _required_silence_s(peer: _Peer, envelope: SessionHeader, now: float, suspicion_s: float) -> float:
-        """Return how long the current session must be silent before the session in `envelope` may replace it.
+        """Return how long a peer's current heartbeat session must be silent before a new session may replace it.
 
-        A rejected duplicate must wait longer, because the original's heartbeat process may only be restarting.
+        The wait is longer if the new session was rejected as a duplicate, because the real peer may only be restarting.
         """
         session = peer.sessions.get(envelope.session)
         waits = session is not None and session.refused and _is_claimed_twice(peer, now)
         return max(suspicion_s, DUPLICATE_REPORT_TTL_S) if waits else suspicion_s
 
     def _prefers(self, node: int, other: _Session, current: _Session) -> bool:
-        """Return True if session `other` must replace `current`, because only its machine is registered in etcd."""
+        """Return True if etcd identifies the sender of session `other` as `node`, but not the sender of `current`."""
         recorded = self.recorded.get(node)
         return (
             recorded is not None

@@ -43,7 +43,7 @@ def rank_nodes(
 ) -> Placement:
     """Return the nodes that can own the group, best first.
 
-    `owner` is the current owner. The nodes in `without` are excluded. If `room` is False, capacity limits are ignored.
+    `owner` is the current owner. The nodes in `without` are excluded. `room` says whether to check free capacity.
     """
     able, against, applied, order = _ordered(state, group, mode, owner, without, runs=None, room=room)
     candidates = tuple(Candidate(able[at], _rank_reason(applied, able, order, rank)) for rank, at in enumerate(order))
@@ -59,9 +59,9 @@ def choose_node(
     without: frozenset[int] = frozenset(),
     runs: bool | None = None,
 ) -> tuple[Candidate | None, tuple[Reason, ...]]:
-    """Return the best node for a group (None if there is none), and the reasons that exclude other nodes.
+    """Return the best node for a group or None, and the reasons that exclude other nodes.
 
-    `runs` is True if the group will be online on that node. If it is None, the group's desired state is used.
+    `runs` says whether the group would be online on the chosen node. By default, its desired state decides.
     """
     able, against, applied, order = _ordered(state, group, mode, owner, without, runs=runs, room=True)
     best = Candidate(able[order[0]], _rank_reason(applied, able, order, 0)) if order else None
@@ -78,7 +78,7 @@ def _ordered(
     runs: bool | None,
     room: bool,
 ) -> tuple[list[int], list[Reason], list[RankingRule], list[int]]:
-    """Return (eligible nodes, exclusion reasons, ranking rules, indexes of the eligible nodes, best first)."""
+    """Rank the nodes. Return (eligible nodes, exclusion reasons, ranking rules, node indexes by rank)."""
     placement_state = state if isinstance(state, PlacementState) else PlacementState(state)
     able, against = eligible_nodes(
         placement_state, group, placement_requirements(placement_state, group, runs=runs, room=room), without
@@ -90,7 +90,7 @@ def _ordered(
 
 
 def _rank_reason(applied: list[RankingRule], able: list[int], order: list[int], rank: int) -> Reason:
-    """Return why the candidate at `rank` ranks below the best one; for rank 0, why it ranks first."""
+    """Explain a candidate's rank by comparing it with the best node. The best is compared with the second."""
     at = order[rank]
     node = able[at]
     if len(order) == 1:

@@ -1,16 +1,13 @@
 """Filter out the nodes that cannot own a group because of a hard constraint (behaviours 03 §8.2).
 
-The constraints are checked in this order:
+A node must meet these constraints, in this order. The first violation is shown to the user.
 
-- whether the node takes groups at all (`state.node_obstacle`)
-- whether the node is a possible owner of all resources of the group, and has their systemd units and replicas
-- whether the node has the labels that the group needs
-- whether the node has a replica from which the clients of the group can read
-- whether the clone instances that the group needs work on the node
-- enforced anti-affinity and affinity
-- capacity
-
-The first violated constraint is shown as the reason against the node.
+- The node accepts groups at all (`state.node_obstacle`).
+- The node is a possible owner of every resource of the group.
+- The node has the labels, systemd units, resource types and replicas that the group needs.
+- The clone instances that the group depends on are healthy on the node.
+- The placement violates no enforced anti-affinity or affinity rule.
+- The node has enough free capacity.
 """
 
 from __future__ import annotations
@@ -110,7 +107,7 @@ def incompatible_groups(placement_state: PlacementState, group: GroupSpec) -> li
 
 
 def affinity_nodes(placement_state: PlacementState, group: GroupSpec) -> frozenset[int]:
-    """Return the nodes that host a group with affinity to `group`. Omit nodes that all groups are leaving."""
+    """Return the nodes that host a group with affinity to `group`, except nodes that are being evacuated."""
     names = group.affinity_class_names
     if not names:
         return frozenset()
@@ -132,7 +129,7 @@ def _is_evacuating(placement_state: PlacementState, node: int) -> bool:
 
 
 def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
-    """Return a reason that names a kind of capacity that the node lacks for the group; None if it has enough."""
+    """Return a reason if `node` has too little free capacity for the group; otherwise None."""
     for name, left in insufficient_capacities(placement_state, group, node).items():
         detail = (
             f"{group.demand[name]} needed, {max(left, 0)} of {placement_state.spec(node).capacity.get(name, 0)} free"
@@ -142,7 +139,7 @@ def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: 
 
 
 def insufficient_capacities(placement_state: PlacementState, group: GroupSpec, node: int) -> dict[str, int]:
-    """Return, for each kind of capacity that `node` lacks for the group, the amount that is still free."""
+    """Return {capacity name: free amount} for each capacity of `node` that is too small for the group."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
     own = placement_state.occupancy.allocation(group.id)
     found: dict[str, int] = {}
@@ -200,8 +197,8 @@ def placement_requirements(
 ) -> Requirements:
     """Return the group's hard placement constraints.
 
-    `runs` is True if the group will be online; if None, its desired state is used. Capacity and affinity rules do not
-    apply to an offline group. If `room` is False, capacity limits are ignored.
+    `runs` says whether the group will be online; None means that its desired state decides. An offline group has no
+    capacity or affinity constraints. Pass `room=False` to ignore capacity for an online group too.
     """
     runs = should_group_be_online(placement_state.view.intent(group.id)) if runs is None else runs
     members = placement_state.view.resources_of.get(group.id, {})
@@ -224,7 +221,7 @@ def placement_requirements(
 def violated_constraint(
     placement_state: PlacementState, group: GroupSpec, node: int, requirements: Requirements
 ) -> Reason | None:
-    """Return the first hard constraint that forbids an available `node` to own the group; None if none does."""
+    """Return the first hard constraint that keeps the group off `node`, or None if all constraints are met."""
     if requirements.allowed is not None and node not in requirements.allowed:
         return possible_owner_violation(placement_state, group, node) or Reason(code="copy_stays", node=node)
     if (

@@ -3,8 +3,7 @@
 Nodes are ranked as if capacity were unlimited. On the chosen node, groups of lower priority are stopped, the lowest
 first, until the new group fits. The capacity of groups that are already being stopped or moved counts as free.
 
-Groups with which the new group must be colocated are never preempted. At least one of them must stay on the node, or
-the new group could not run there.
+A group is never preempted if the new group must be colocated with it.
 """
 
 from __future__ import annotations

@@ -110,7 +110,7 @@ def _fault_domain_rules(placement_state: PlacementState, group: GroupSpec, nodes
 
 
 def preferred_site(placement_state: PlacementState, group: GroupSpec, owner: int) -> str | None:
-    """Return the site that the group prefers, by default that of `owner`; None if there is only one site."""
+    """Return the group's preferred site, else the cluster's, else that of `owner`. None in a single-site cluster."""
     if not placement_state.several_sites:
         return None
     named = group.preferred_site or placement_state.view.cluster_spec.preferred_site
@@ -118,7 +118,7 @@ def preferred_site(placement_state: PlacementState, group: GroupSpec, owner: int
 
 
 def projected_utilization(placement_state: PlacementState, group: GroupSpec, node: int) -> int:
-    """Return the utilization of the scarcest capacity of `node`, in per mille, if the group ran there."""
+    """Return the highest utilization among the capacities of `node`, in thousandths, if the group ran there."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
     own = placement_state.occupancy.allocation(group.id)
     counted = own is not None and own.node == node

@@ -10,7 +10,7 @@ from quorate.model.resources.workload import GroupSpec, Reason
 def needs_local_read_replica(view: ClusterView, group: GroupSpec) -> bool:
     """Return True if the group must run on a node with a replica of another group's data (`reads_from`).
 
-    Always False for a group that has replicas itself, because such a group could end up moving endlessly.
+    A group with replicas of its own is exempt, because the constraint could make it move endlessly.
     """
     own = view.resources_of.get(group.id, {}).values()
     return bool(group.reads_from) and not any(spec.is_replicated for spec in own)

@@ -48,9 +48,9 @@ def replica_nodes(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
 
 
 def has_replica(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
-    """Return True if the node should have a replica of the resource, or may hold acknowledged writes.
+    """Return True if the node is chosen to host a replica of the resource, or may still hold acknowledged writes.
 
-    Until the cluster has set up replication, this is True for every possible owner.
+    Before replication is first set up, every possible owner counts as such a node.
     """
     known = view.replication.get(spec.id)
     may_have_data = node in possible_owner_nodes(view, spec) if known is None else known.record.relies_on(node)
@@ -58,7 +58,7 @@ def has_replica(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
 
 
 def primary_status(view: ClusterView, spec: ResourceSpec) -> ReplicaStatus | None:
-    """Return the last status of the most recent primary, even if its node is down."""
+    """Return the last status reported by a replicated resource's latest primary, even if that node is down."""
     known = view.replication.get(spec.id)
     latest = known.record.durability[-1:] if known is not None else ()
     status = view.replicas.get(spec.id, {}).get(latest[0].primary) if latest else None
@@ -78,7 +78,7 @@ def is_far_behind(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
 
 
 def is_stalled(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
-    """Return True if a node's replica makes no progress, or reports a fault and is not a synchronous replica."""
+    """Return True if the replica on `node` makes no progress, or is an asynchronous replica with a fault."""
     known, status = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
     if known is None or status is None:
         return False
@@ -111,7 +111,7 @@ def is_primary_running(view: ClusterView, spec: ResourceSpec) -> bool:
 
 
 def replica_obstacle(view: ClusterView, group: str, node: int) -> Reason | None:
-    """Return the reason that blocks promoting the group's replica on `node`; None if nothing does."""
+    """Return why the group's replica on `node` cannot be promoted to primary, or None if it can."""
     assignment = view.assignments.get(group)
     if assignment is None or assignment.record.owner == node:
         return None

@@ -25,7 +25,7 @@ class PlacementState:
     """Cluster state for placement: available nodes and loads, updated as a batch of decisions is made."""
 
     def __init__(self, view: ClusterView, wall_s: float = 0.0) -> None:
-        """Create the placement state at the time `wall_s`. With 0.0, no node maintenance counts as expired."""
+        """Find the nodes that can take groups. `wall_s` is the current time, used to ignore expired maintenance."""
         self.view = view
         self.wall_s = wall_s
         self.occupancy = NodeLoadTracker(view.occupancy)
@@ -67,7 +67,7 @@ class PlacementState:
 
     @cached_property
     def fault_domains(self) -> dict[FaultDomainKind, dict[int, tuple[str, ...]]]:
-        """Each node's site, rack and chassis. A level is omitted if it does not separate any further nodes."""
+        """Map each fault domain level to the nodes' locations. Omit a level that is no finer than the one above."""
         found: dict[FaultDomainKind, dict[int, tuple[str, ...]]] = {}
         paths = {
             node: (self.sites.get(node, ""), *(name.casefold() for name in known.record.fault_domain))
@@ -96,7 +96,7 @@ class PlacementState:
     def count_at_location(
         self, group: GroupSpec, node: int, level: SeparationLevel, kind: str, names: tuple[str, ...]
     ) -> int:
-        """Count the other groups in the classes `names` that share a location of this `level` with `node`."""
+        """Count the other groups of the placement classes `names` in the same node, fault domain or site as `node`."""
         own = self.occupancy.allocation(group.id)
         count = 0
         for other, load in self._loads_at_location(node, level):
@@ -118,7 +118,7 @@ class PlacementState:
 
     @cached_property
     def groups_by_class(self) -> dict[str, list[str]]:
-        """For each anti-affinity class, in lowercase: the groups that have it."""
+        """Map each anti-affinity class name, in lowercase, to the ids of its groups."""
         found: dict[str, list[str]] = {}
         for group, known in self.view.groups.items():
             for name in known.record.anti_affinity_class_names:
@@ -156,7 +156,7 @@ class PlacementState:
                 self.failback_targets.add(made.to)
 
     def reserve_capacity(self, group: GroupSpec, node: int) -> None:
-        """Reserve capacity for the group on `node`, where other groups are preempted for it."""
+        """Reserve capacity for the group on `node` while preempted groups are still leaving that node."""
         self.occupancy.put(group.id, build_allocation(group, node))
 
 

@@ -1,4 +1,4 @@
-"""Validate and apply user programs' writes to their group's shared key-value data and node attributes."""
+"""Validate and apply the writes of a group's programs to its key-value data and node attributes."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ def validate_key_name(name: str) -> Problem | None:
 def apply_key_write(
     data: GroupData, name: str, value: bytes | None, *, condition: str = "", request: str
 ) -> GroupData | Problem:
-    """Return a group's shared key-value data with one key written, or a `Problem` if the write is rejected.
+    """Return a group's key-value data with the key `name` written, or a `Problem` if the write is refused.
 
-    A value of None deletes the key. `condition` is the version that the key must have (compare-and-swap), or `0` if it
-    must not exist. `request` is an idempotency key: a repeated write changes nothing.
+    A `value` of None deletes the key. A non-empty `condition` is the version that the key must have; "0" requires a new
+    key. `request` is the id of the write: repeating an id changes nothing.
     """
     if request in data.writes:
         return data
@@ -64,8 +64,8 @@ def apply_attribute_write(
 ) -> GroupData | Problem:
     """Return a group's shared data with a node attribute set, or a `Problem` if a size limit is exceeded.
 
-    A value of None deletes the attribute. To make the attribute transient, pass the id of the node's current cluster
-    membership as `incarnation`. Transient attributes whose id is not in `incarnations` are deleted.
+    A `value` of None deletes the attribute. An incarnation is one run of a node. An attribute that is set with an
+    `incarnation` is deleted by the first write whose `incarnations` no longer lists that incarnation.
     """
     if request in data.writes:
         return data

@@ -12,7 +12,7 @@ MAX_LOCKS_PER_RESOURCE = 100
 
 
 class ResourceLockTable:
-    """The named locks that the resources on this node hold, indexed by resource host process."""
+    """The named locks that the resources on this node hold, grouped by the process that runs each resource."""
 
     def __init__(self) -> None:
         self._held: dict[str, dict[str, set[str]]] = {}
@@ -22,9 +22,9 @@ class ResourceLockTable:
         self._held[host] = {resource: set(names) for resource, names in locks.items()}
 
     def acquire(self, host: str, resource: str, name: str, group: Iterable[str]) -> str:
-        """Try to acquire a lock for a resource. Return the resource that holds the lock now.
+        """Try to acquire the lock `name` for `resource`. Return the lock's holder, which is `resource` on success.
 
-        `group` contains all resources of the group.
+        `group` lists the resources that share the lock. `host` is the process that runs `resource`.
         """
         others = set(group) - {resource}
         for held in self._held.values():

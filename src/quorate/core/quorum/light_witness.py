@@ -95,8 +95,7 @@ def next_tie_break_step(
 ) -> LightWitnessStep | None:
     """Return this node's next action in the two-node tie-breaker protocol; None if there is nothing to do.
 
-    `won` is the witness record that this node last wrote to claim the witness. It is None while any write of this node
-    is unconfirmed.
+    `won` is the record with which this node last claimed the witness, or None while a write is unconfirmed.
     """
     if not inputs.reached:
         return WitnessWait("the light witness does not respond") if not inputs.leads else None

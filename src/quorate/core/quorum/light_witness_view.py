@@ -9,17 +9,17 @@ from quorate.model.quorum.light_witness import WITNESS_ALLOWS_EITHER_NODE, WITNE
 
 
 def should_give_up_vote(view: ClusterView, node: int) -> bool:
-    """Return True if `node` should have no etcd vote in a cluster with a file or object-store witness.
+    """Return True if `node` should give up its etcd vote in a cluster with a file or object-store witness.
 
-    This applies if the node is stopping, is evicted, has weight 0, or needs its etcd member rebuilt. If a stopping node
-    kept its vote, etcd would be unavailable until the other node had won the tie-break.
+    A node should if it is stopping, is evicted, has weight 0, or needs its etcd member rebuilt. If a stopping node kept
+    its vote, etcd would be unavailable until the other node had won the tie-break.
     """
     intent, known = view.node_intent(node), view.nodes.get(node)
     return known is None or intent.stopping or must_remove_etcd_member(view, node) or known.record.weight == 0
 
 
 def desired_witness_holder(view: ClusterView, node: int, other: int) -> int:
-    """Return the node that the witness record should name. `other` is the second voter, or 0 without one."""
+    """Return the node that the witness record should name. `other` is the second etcd voter, or 0 if none."""
     if view.quorum_spec.model != "light_witness":
         return WITNESS_ALLOWS_NO_NODE
     if not other:
@@ -71,7 +71,7 @@ def witness_record_holder(view: ClusterView) -> int:
 def is_witness_record_converged(view: ClusterView) -> bool:
     """Return True if every live voter has read the expected value from the file or object-store witness.
 
-    If the quorum model uses no such witness, return True once the witness is removed from the configuration.
+    If the cluster is switching to another quorum model, return True once the witness is no longer configured.
     """
     if view.quorum_spec.model != "light_witness":
         return view.quorum_spec.kind not in LIGHT_WITNESS_STORAGE_KINDS

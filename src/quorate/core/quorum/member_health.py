@@ -75,10 +75,10 @@ class MemberHealth:
 
 
 def compare_data_hashes(own: str, others: Mapping[str, str], voters: int) -> tuple[bool, str]:
-    """Compare this etcd member's data hash with the other voters' hashes. Return (is corrupt, message).
+    """Compare this etcd member's data hash with the other voters' hashes. Return (is_corrupt, message).
 
     `others` maps voter names to hashes. This member counts as corrupt only if a majority agrees on a different hash.
-    The message is empty if this member is in the majority, or if no hash differs.
+    The message names the voters that differ. It is empty if there are none, or if this member is in the majority.
     """
     if 2 * (1 + sum(digest == own for digest in others.values())) > voters:
         return False, ""  # a member that differs from the majority reports this itself

@@ -21,7 +21,7 @@ DUPLICATE_NODE_REBUILD_DELAY_S: Final = 60.0
 def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: float) -> str:
     """Return the reason that blocks an automatic rebuild of the node's etcd member; empty if nothing does.
 
-    `incarnation` identifies the calling machine's current membership, and `wall_s` is its wall-clock time.
+    `incarnation` is the id of the calling node's current run. `wall_s` is the current Unix time.
     """
     up, status = view.authority.up(), view.adapters.get(node)
     if node not in up or up[node].record.incarnation != incarnation:
@@ -49,10 +49,10 @@ def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec)
 
 
 def can_resync_member(other: PeerObservation, seen: RaftLogPosition | None) -> bool:
-    """Return True if the only other etcd voter can resync this node's wiped member.
+    """Return True if `other`, the only other etcd voter, can resync this node's wiped etcd member.
 
-    `seen` is that voter's last known Raft log position, and its log must not be older now. The voter must not be the
-    Raft leader either, because a leader would crash the wiped member.
+    The Raft log of `other` must have reached `seen`, its last known position. `other` must also be reachable, and not
+    be the Raft leader: a leader would crash the wiped member.
     """
     is_complete = other.log is not None and not (seen is not None and other.log.is_older_than(seen))
     return is_complete and not (other.silent or other.refuses or other.log_led)

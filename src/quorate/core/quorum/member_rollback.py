@@ -70,9 +70,9 @@ def detect_rollback(own: RaftLogPosition | None, heard: Iterable[PeerObservation
 def detect_local_rollback(
     own: RaftLogPosition, remembered_log: RaftLogPosition | None, node: int
 ) -> LogRollback | None:
-    """Return `LogRollback` if the local Raft log is older than `remembered_log`; otherwise None.
+    """Return `LogRollback` if the local Raft log position `own` is behind `remembered_log`; otherwise None.
 
-    This detects that only the etcd data directory was restored, and not the rest of the node's state.
+    The node saves `remembered_log` outside etcd's data directory, so this detects a restore of that directory alone.
     """
     return LogRollback((node,)) if remembered_log is not None and own.is_older_than(remembered_log) else None
 
@@ -82,8 +82,8 @@ def rollback_requiring_stop(
 ) -> LogRollback | None:
     """Return `LogRollback` if the running etcd member must stop because its log was rolled back, or None.
 
-    `voters` is the number of voters, and `led` is True if the member sees a Raft leader. A member that sees a leader
-    keeps running if quorum depends on its vote, because stopping it would not recover the lost changes.
+    `voters` is the number of voters, and `led` is True if the member sees a Raft leader. As an exception, a rolled-back
+    member keeps running if `led` is True and quorum needs its vote. Stopping would not recover the lost changes.
     """
     older = detect_rollback(own, heard)
     if older is None or not led:
@@ -116,8 +116,8 @@ def decide_member_start(
     `own` is the local Raft log position, and `seen` holds the last known positions of the peers. `others` are the other
     voters, and `waited_s` is the time since this node first queried them.
 
-    One response from an active cluster member is enough, because that node saw this node's last position. If no node is
-    active, as after a power loss, the start waits until all voters have responded or the query times out.
+    The peers report this node's last known position. One response from a node that is up is enough. If no node is up,
+    as after a power loss, the start waits until all voters have responded or the query times out.
     """
     responses = [one for one in heard if not one.silent]
     older = detect_rollback(own, responses)

@@ -50,7 +50,7 @@ def storage_vote_obstacle(view: ClusterView) -> str:
 
 
 def _witness_vote_obstacle(view: ClusterView) -> str:
-    """Return why the witness host must not get a vote; empty as soon as one node reaches it."""
+    """Return why the witness host cannot be given a vote yet, or "" if at least one node can reach it."""
     quorum_report = view.quorum_member_report()
     if quorum_report is not None:
         return ""
@@ -80,9 +80,9 @@ def quorum_storage_problem(view: ClusterView) -> str:
 
 
 def forced_out_voters(view: ClusterView) -> frozenset[int] | None:
-    """Return the voters that a forced quorum excluded and that may rejoin; None if quorum was not forced.
+    """Return the voters that were excluded by forcing quorum and may still rejoin; None if quorum was not forced.
 
-    Evicted nodes cannot rejoin. Neither can a witness or quorum storage that is no longer configured.
+    The result omits evicted nodes, and a witness or quorum storage that is no longer configured.
     """
     if view.forced is None:
         return None
@@ -108,9 +108,9 @@ def quorum_summary(view: ClusterView) -> QuorumSummary:
 
 
 def failure_tolerance_without(view: ClusterView, lost: frozenset[int]) -> int:
-    """Return how many more voters may be lost after the loss of `lost`; negative if quorum would be lost.
+    """Return how many more voters may fail once the voters in `lost` are gone; negative if quorum is then lost.
 
-    A file or object-store witness is no voter, but is taken into account: it lets one of two voters continue alone.
+    The result allows for a file or object-store witness, which breaks the tie between two voters.
     """
     left = surviving_voters(view, lost)
     further = failure_tolerance(view.authority.voters, left)
@@ -123,7 +123,7 @@ def failure_tolerance_without(view: ClusterView, lost: frozenset[int]) -> int:
 def surviving_voters(view: ClusterView, lost: Iterable[int]) -> frozenset[int]:
     """Return the voters that would be up after the permanent loss of the voters in `lost`.
 
-    The etcd member on the quorum storage survives the loss of its node if another node can reach that storage.
+    An etcd member on shared quorum storage stays up if a surviving node can reach that storage and run the member.
     """
     lost_voters = set(lost)
     left = set(view.voters_up()) - lost_voters
@@ -144,7 +144,7 @@ def can_renew_without_store(view: ClusterView, up: Collection[int]) -> bool:
 
 
 def keeps_quorum_without(view: ClusterView, lost: Iterable[int]) -> bool:
-    """Return True if, without `lost`, a majority remains or the last voter can win the witness tie-break."""
+    """Return True if quorum survives the loss of the voters in `lost`, by majority or by a witness tie-break."""
     left = surviving_voters(view, lost)
     return has_majority(view.authority.voters, left) or (
         len(left) == 1 and len(view.authority.voters) == 2 and may_continue_alone(view, next(iter(left)))

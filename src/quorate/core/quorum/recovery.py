@@ -25,10 +25,10 @@ class ForceQuorumPlan(LocalValue):
 
 
 def nodes_with_etcd_leader(epoch: int, heard: Collection[PeerObservation]) -> frozenset[int]:
-    """Return the peers whose etcd members have a leader, ignoring peers split off by a forced quorum.
+    """Return the peers whose etcd members have a leader.
 
-    `epoch` is the leadership term known to this node, and identifies its side of such a split. If it is 0, the highest
-    epoch among the peers is used.
+    Forcing quorum starts a new cluster history, and peers with a different history are ignored. `epoch` is this node's
+    leadership term, which identifies its history. If `epoch` is 0, the peers' highest epoch is used.
     """
     timeline = timeline_of(epoch or max((one.epoch for one in heard if not one.silent), default=0))
     return frozenset(
@@ -48,10 +48,10 @@ def plan_force_quorum(
     is_blocked: bool = False,
     has_data: bool = True,
 ) -> ForceQuorumPlan | None:
-    """Plan a forced quorum on the surviving node with the newest data; None if quorum should not be forced.
+    """Choose the node on which to force quorum: the reachable node with the newest etcd data.
 
-    `log` is the Raft log of the local etcd member, and `is_blocked` is True if this member cannot start. `has_data` is
-    False if this node has no data directory with which quorum could be forced.
+    Return None if forcing quorum is unnecessary or impossible. Three arguments describe the local etcd member: `log` is
+    its Raft position, `is_blocked` means that it cannot start, and `has_data` that it has a data directory.
     """
     reachable = {one.peer.node: one for one in heard if not one.silent}
     absent = frozenset(nodes) - {node, *reachable}

@@ -1,12 +1,11 @@
-"""Decide whether this node controls the shared quorum storage and runs its etcd member (design §3).
+"""Decide whether this node controls the shared quorum storage and runs the etcd member stored there (design §3).
 
-A node takes control by writing a *claim* to the storage, and must keep renewing the claim. A claim is valid for one
-lease duration after the write was sent. If the claim expires, the node stops the member. Another node may take over
-once the storage's lock is free. Without locks, it must see the claim unchanged for the lease duration plus the
-self-fencing time.
+A node takes control by writing a *claim* to the storage, and must renew the claim within each lease duration. If the
+claim expires, the node stops the etcd member. Another node may take over once the storage's lock is free. On storage
+without locks, the other node waits until the claim has not changed for the lease duration plus the self-fencing time.
 
-A node may claim the storage before it has a cluster lease, because it may need the storage's vote to form the cluster.
-It releases the storage if its cluster lease expires, or is not granted within `CLAIM_WITHOUT_LEASE_TIMEOUT_S`.
+A node may need the storage's vote to form the cluster, so it may write a claim before it has a cluster lease. The node
+releases the storage if its cluster lease expires, or is not granted within `CLAIM_WITHOUT_LEASE_TIMEOUT_S`.
 """
 
 from __future__ import annotations
@@ -225,13 +224,13 @@ def has_active_peer(heard: Iterable[PeerObservation]) -> bool:
 def desired_claim_mode(
     *, here: bool, leaving: bool, lease_held: bool, may_run: bool, alone_for_s: float, timings: Timings
 ) -> ControlMode:
-    """Return whether this node should claim, keep or release the quorum storage.
+    """Return "hold" to claim the quorum storage, "release" to give it up, or "stay" to change nothing.
 
     - `here`: True if a quorum storage is configured
     - `may_run`: True if this node is a voter, or the quorum storage has the only vote
     - `alone_for_s`: seconds without a heartbeat from a node that has a lease
 
-    A node with a lease claims the storage whenever it is free. A starting node does so only if no peer has a lease.
+    A node without a lease claims the storage only if no reachable peer has a lease.
     """
     if not here or leaving:
         return "release"

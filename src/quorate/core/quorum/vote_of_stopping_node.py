@@ -17,10 +17,10 @@ def should_drop_vote_on_stop(view: ClusterView, node: int) -> bool:
 
 
 def stop_requires_vote_removal(view: ClusterView, node: int) -> bool:
-    """Return True if the remaining nodes keep quorum only if `node` and other stopping nodes lose their votes.
+    """Return True if stopping `node` would lose quorum, and removing the stopping nodes' votes would prevent that.
 
-    Return False if no node remains, as when the whole cluster stops. A witness or quorum storage must not be left with
-    the only vote, because a starting node could not read etcd then.
+    Always False if no node keeps running. Otherwise a witness or quorum disk would be left with the only vote, and a
+    starting node could not read etcd.
     """
     spec = view.quorum_spec
     if not spec.dynamic_votes or spec.model not in {"node_majority", "node_and_disk_majority"}:

@@ -32,7 +32,7 @@ def majority_size(voters: int) -> int:
 
 
 def failure_tolerance(voters: Iterable[int], up: Iterable[int]) -> int:
-    """Return how many of the voters that are up may be lost, whichever they are; negative if there is no majority."""
+    """Return how many more voters may fail before the majority is lost; negative if it is already lost."""
     all_voters = set(voters)
     return len(all_voters & set(up)) - majority_size(len(all_voters)) if all_voters else 0
 
@@ -43,10 +43,9 @@ def has_majority(voters: Iterable[int], up: Iterable[int]) -> bool:
 
 
 def removable_voters(voters: frozenset[int], up: frozenset[int]) -> frozenset[int]:
-    """Return the fewest failed voters whose removal lets the cluster survive more failures.
+    """Return the smallest set of failed voters whose removal lets the cluster survive more failures.
 
-    The result is empty if no removal helps. It is also empty without a majority, because etcd cannot change its
-    membership then.
+    Return an empty set if no removal helps, or if etcd has no majority and so cannot change its membership.
     """
     dead = sorted(voters - up, reverse=True)
     now = failure_tolerance(voters, up)
@@ -215,15 +214,15 @@ def _light_witness_voters(vote_state: VoteState) -> list[int]:
 def may_become_voter(node: int, vote_state: VoteState) -> bool:
     """Return True if the etcd member of `node` may be added or promoted to voter now.
 
-    The node must be up, or its vote would flap. A cluster with a file or object-store witness must never have three
-    voters, because it could not remove any of them again.
+    The node must be up, and configured to vote. With a file or object-store witness, the cluster is limited to two
+    voters, because a third could never be removed again.
     """
     taken = len(_voters(vote_state) - {node}) >= LIGHT_WITNESS_VOTER_COUNT and vote_state.model == "light_witness"
     return vote_state.nodes[node].up and is_configured_to_vote(node, vote_state) and not taken
 
 
 def _loses_vote_for_odd_count(node: int, vote_state: VoteState) -> bool:
-    """Return True if the node is the one that gives up its vote to keep the number of voters odd."""
+    """Return True if `node` is configured to give up its vote, and must do so to keep the voter count odd."""
     if node != vote_state.lower_priority or vote_state.model != "node_majority":
         return False
     able = [number for number, vote in vote_state.nodes.items() if vote.weight]

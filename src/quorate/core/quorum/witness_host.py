@@ -1,8 +1,8 @@
-"""Decide whether a witness host starts its etcd member, creates a new one, or reports lost data.
+"""Decide whether a witness host, a machine that only votes in etcd, starts its member or creates a new one.
 
 The host gets etcd's member list from the nodes, so the list may be stale (design §3). The host therefore keeps its data
-until the list shows a new, unstarted member at its address. Two members cannot share an address, so the old member must
-then have been removed.
+until the list shows a new, unstarted member at the host's address. That proves that the old member was removed, because
+two members cannot share an address.
 
 A member that has lost its data is never restarted empty, because it could vote twice in the same election.
 """
@@ -64,5 +64,5 @@ def decide_witness_action(listed: Iterable[ListedMember], kept: int, created: fr
 
 
 def members_lost_in_rollback(listed: Iterable[ListedMember], created: frozenset[int]) -> frozenset[int]:
-    """Return the etcd members that ran on this host but are not in `created`, which reveals a disk rollback."""
+    """Return the `listed` etcd members that have run here but are missing from this disk's record, `created`."""
     return frozenset(member.id for member in listed if member.started and member.id not in created)

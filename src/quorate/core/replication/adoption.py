@@ -28,7 +28,7 @@ class MakeDataAuthoritative(LocalValue, kw_only=True):
 
 
 def format_data_set_id(data: str, adoption: int) -> str:
-    """Return the data set id `data#N`, where N is the number `adoption`; just `data` if N is 0."""
+    """Return the data set id `<data>#<adoption>`, or just `data` if `adoption` is 0."""
     return f"{data}#{adoption}" if adoption else data
 
 
@@ -43,7 +43,7 @@ def with_authoritative_data(
 ) -> ReplicationRecord:
     """Return a replication record that marks the data on `wanted.node` as the new authoritative copy.
 
-    The caller must ensure that no primary runs or can resume. Promotions are blocked until that node confirms.
+    The caller must ensure that no primary runs or can resume. No replica is promoted until `wanted.node` confirms.
     """
     number = 1 + max(map(authoritative_data_number, (record.data, *(status.data for status in statuses))))
     previous = record.data.removesuffix(format_data_set_id("", authoritative_data_number(record.data)))
@@ -60,10 +60,10 @@ def with_authoritative_data(
 def next_authoritative_data_step(
     record: ReplicationRecord, number: int, status: ReplicaStatus, reported: ReplicaStatus | None, used_generation: int
 ) -> MakeDataAuthoritative | ReplicationRecord | None:
-    """Return the next step in making this replica's data authoritative: an action, the final record, or None.
+    """Return the next step in making this replica's data authoritative, or None to wait.
 
-    `number` is the fencing token. `status` is the replica's current status, and `reported` the one in etcd.
-    `used_generation` is the highest data generation (timeline) that is in use elsewhere, for example in an archive.
+    The step is an action for the replica, or the final replication record. `number` is the fencing token. `reported` is
+    the replica's status in etcd. `used_generation` is the highest timeline used elsewhere, such as in a WAL archive.
     """
     wanted, done = authoritative_data_number(record.data), authoritative_data_number(status.data)
     if done < wanted:

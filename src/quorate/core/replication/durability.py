@@ -32,7 +32,7 @@ class PendingSyncSetting(LocalValue, kw_only=True):
 
 
 class WriteReplicationRecord(LocalValue, kw_only=True):
-    """Next step: write the replication record to etcd, unless the record or the group's owner has changed."""
+    """Next step: write `record` to etcd, provided that the stored record and the group's owner are unchanged."""
 
     record: ReplicationRecord
 
@@ -68,10 +68,10 @@ class DurabilityPolicy(LocalValue, kw_only=True):
 def record_before_promotion(
     record: ReplicationRecord, policy: DurabilityPolicy, available: Collection[int]
 ) -> ReplicationRecord:
-    """Return the replication record that etcd must hold before the new primary starts.
+    """Return the replication record that etcd must hold before a replica is promoted to primary.
 
-    `available` are the standbys that are expected to connect. The primary starts even with too few of them, because the
-    others may need a full resync from it. In that case, the record notes that clients may read changes that exist only
+    `available` are the standbys that are expected to connect. Promotion proceeds even if there are too few, because the
+    missing standbys may need a full resync from the new primary. The record then notes that some changes may exist only
     on the primary.
     """
     primary, setting = record.durability[-1].primary, record.durability[-1].setting
@@ -95,12 +95,12 @@ def next_durability_step(
 ) -> WriteReplicationRecord | ApplySyncSetting | None:
     """Return the primary's next step in updating its synchronous standbys; None if there is nothing to do.
 
-    `followers` has the position of each connected standby that is in sync. `pending` is a setting that the primary has
-    not confirmed yet. Earlier settings stay in `record` until that confirmation.
+    `followers` maps each connected, in-sync standby to its replication position. `pending` is a change of the
+    synchronous standbys that the primary has not confirmed yet.
 
-    If fewer standbys are connected than the policy requires, commits block. Disconnected standbys then stay
-    synchronous, so that they can still take over. Standbys in `needing_resync` are always removed, because a
-    synchronous standby must not be resynced.
+    If fewer standbys are connected than `policy` requires, commits block. Disconnected standbys then stay synchronous,
+    so that they can still take over. Standbys in `needing_resync` are always made asynchronous, because a resync
+    discards their data.
     """
     is_short = len(policy.eligible(followers)) < policy.required
     awaited = {node for node in record.durability[-1].setting.members if node not in needing_resync} if is_short else ()

@@ -14,7 +14,7 @@ from quorate.model.resources.replication import DurabilityRecord, ReplicaStatus,
 
 
 class MissingPositionReports(LocalValue, kw_only=True):
-    """The position reports that an election lacks: one from the old `primary`, or any `needed` of the `nodes`."""
+    """The reports that a primary election awaits: either one from the old `primary`, or `needed` from `nodes`."""
 
     primary: int
     nodes: tuple[int, ...]
@@ -42,10 +42,10 @@ def reported_positions(
 def missing_position_reports(
     record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]
 ) -> tuple[MissingPositionReports, ...]:
-    """Return which replicas must still report their positions before a primary can be chosen safely.
+    """Return which replicas must still report their replication positions before a new primary can be chosen.
 
-    For each recorded set of synchronous standbys, a report from the old primary is enough. Without that report, so many
-    standbys must report that at least one of them has every acknowledged change.
+    A report from the old primary is enough. Otherwise, enough of its synchronous standbys must report to guarantee that
+    one has every acknowledged change. This rule applies to each set of standbys in `record`.
     """
     missing = []
     for one in record.durability:
@@ -61,10 +61,10 @@ def missing_position_reports(
 def without_discarded_replicas(
     record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]
 ) -> dict[int, ReplicationPosition]:
-    """Filter out the positions of replicas whose changes were discarded when data loss was accepted.
+    """Return `positions` without the replicas that hold changes which the cluster gave up in an earlier data loss.
 
-    Such a replica can look more advanced than the current data. Call this only if `missing_position_reports` is empty,
-    because only then do the reporting synchronous replicas have every acknowledged change.
+    Such a replica can wrongly look like the most advanced one. Call this only after `missing_position_reports` returns
+    nothing, because the synchronous replicas in `positions` must have every acknowledged change.
     """
     highest = max((position[:1] for node, position in positions.items() if record.relies_on(node)), default=None)
     return {node: position for node, position in positions.items() if highest is None or position[:1] <= highest}
@@ -73,10 +73,9 @@ def without_discarded_replicas(
 def without_never_primary(
     record: ReplicationRecord, positions: Mapping[int, ReplicationPosition], policy: DurabilityPolicy
 ) -> dict[int, ReplicationPosition]:
-    """Filter out the positions of replicas on nodes that the policy marks as `never_primary`.
+    """Return `positions` without the asynchronous replicas on nodes that are listed in `policy.never_primary`.
 
-    No acknowledged change is lost, because these replicas are asynchronous. As an exception, a replica is kept while
-    `record` still lists it as synchronous.
+    A replica that `record` still lists as synchronous is kept, because acknowledged changes may depend on it.
     """
     return {node: at for node, at in positions.items() if node not in policy.never_primary or record.relies_on(node)}
 
@@ -100,9 +99,8 @@ def with_new_primary(
 
     The other replicas in `positions` become the synchronous standbys.
 
-    `after_loss` is True if data loss was accepted because replicas did not report. The record then forgets the earlier
-    synchronous standbys, and lists the new primary as the only holder of the data. If that primary fails before the
-    standbys have caught up, data loss must be accepted again.
+    `after_loss` is True if this promotion accepts data loss. The returned record then drops the earlier synchronous
+    standbys, and lists the new primary as the only holder of the data.
     """
     latest = DurabilityRecord(primary=primary, setting=policy.setting(positions.keys() - {primary}))
     alone = DurabilityRecord(primary=primary)

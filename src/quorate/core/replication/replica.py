@@ -53,7 +53,7 @@ class ReplicaState(LocalValue):
 
 
 class RejectOldPrimary(LocalValue, kw_only=True):
-    """Replica step: durably reject primaries with a fencing token below `number`; report the final position."""
+    """Replica step: durably reject primaries elected before election `number`, and report the final position."""
 
     number: int
 
@@ -115,10 +115,10 @@ ReplicaStep = RejectOldPrimary | FollowPrimary | MarkOutOfSync | MarkInSync | Re
 
 
 def may_promote(node: int, record: ReplicationRecord, status: ReplicaStatus) -> bool:
-    """Return True if the owner may start its replica as primary.
+    """Return True if `node` may start its replica as primary.
 
-    The replica must be the elected one. It must also still have all data that it has ever reported, which guards
-    against a disk rollback.
+    The replica must have won the primary election. It must also still have all data that it has ever reported, which
+    guards against a disk rollback.
     """
     chosen = record.durability[-1:] and record.durability[-1].primary == node
     return bool(chosen) and status.is_intact(record.data)
@@ -129,10 +129,10 @@ def next_replica_step(
 ) -> ReplicaStep | None:
     """Return the next step of the standby replica on `node`; None if it has to wait.
 
-    `status` is the replica's current status. `fits` is False if it has diverged from the primary.
+    `fits` is False if the replica has diverged from the primary.
 
-    A full resync erases the replica. So it begins only after etcd records the replica as out of sync, which is allowed
-    only if no commit depends on the replica. The last copy of an acknowledged change is therefore never erased.
+    A full resync erases the replica, so etcd must first record the replica as out of sync. That is allowed only if no
+    commit depends on the replica. The last copy of an acknowledged change is therefore never erased.
     """
     number = assignment.number
     if number < status.number:

@@ -31,7 +31,7 @@ def outdated_members(view: ClusterView) -> list[int]:
 
 
 def has_majority_without(view: ClusterView, node: int) -> bool:
-    """Return True if the working etcd members have a majority without the member of this node."""
+    """Return True if etcd would keep its quorum if the member on `node` stopped."""
     failing = {
         one for one in view.authority.up() if (status := view.store_member_status(one)) is not None and status.fails
     }
@@ -49,7 +49,7 @@ def must_restart_member(view: ClusterView, node: int) -> bool:
 def is_profile_applied(view: ClusterView) -> bool:
     """Return True if all etcd members and leases use the new timing profile.
 
-    That means that no election timeout is longer, and no lease shorter, than the new profile specifies.
+    Shorter election timeouts and longer leases than the profile specifies are accepted too.
     """
     return _have_lease(view) and all(
         0 < found <= desired_election_timeout_ms(view) for found in _elections_ms(view).values()

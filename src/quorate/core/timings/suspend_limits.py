@@ -19,7 +19,7 @@ SELF_FENCING_OVERDUE_AFTER_S: Final = 2.0
 
 
 def suspend_obstacle(view: ClusterView, group: str) -> str:
-    """Return the reason why a group must be killed, not frozen, when its node's lease expires; empty if none."""
+    """Return why a group must be killed when its node's lease expires, or "" if it may be frozen instead."""
     if not view.groups[group].record.suspend_timeout_s:
         return "suspend_timeout_s is 0"
     if (level := required_proof_level(view, group)) != "lease":

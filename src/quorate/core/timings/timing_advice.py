@@ -118,7 +118,7 @@ def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
 def unset_lease_warnings(view: ClusterView, new: ResourceSpec | None = None) -> list[Problem]:
     """Warn if the cluster has a disk resource but `lease_ms` is unset.
 
-    If `new`, a resource being added, is given, warn only if it is the cluster's first disk resource.
+    `new` is a resource that is being created. If `new` is given, warn only if it is the first disk resource.
     """
     has_disk = any(known.record.type in DISK_TYPES for known in view.resources.values())
     is_due = has_disk if new is None else new.type in DISK_TYPES and not has_disk

@@ -36,7 +36,7 @@ def propose_cluster(
     """Propose the nodes and networks of a new cluster. Raise `Refused` if the machines cannot form one.
 
     All machines must have responded. `networks` and `client_networks` map names to the subnets that the user has
-    chosen. If `networks` is empty, the proposal uses every other subnet that connects all machines.
+    chosen. If `networks` is empty, all remaining subnets that connect all machines are proposed.
     """
     machines = measured.machines
     problems = [

@@ -48,9 +48,9 @@ def healthy_instance_nodes(view: ClusterView, group: str) -> list[int]:
 
 
 def clone_dependency_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
-    """Return a reason if a clone instance that `group` depends on is not healthy on `node`; otherwise None.
+    """Return why `group` cannot run on `node` for lack of a healthy clone instance, or None.
 
-    If several instances are unhealthy, a failed, stopped or absent one takes precedence over one that is starting.
+    If several required instances are unhealthy, report a failed, stopped or absent one rather than a starting one.
     """
     found = (_obstacle(view, name, node) for name in group.needs_instance_of)
     return min(filter(None, found), key=lambda why: why.code == "copy_starts", default=None)

@@ -440,7 +440,7 @@ class ClusterView:
             self._derive_instance(instance)
 
     def _derive_instance(self, instance: str) -> None:
-        """Derive a clone instance's records from its group, omitting the resources that cannot be cloned."""
+        """Rebuild a clone instance's cached spec, desired state and resources from those of the cloned group."""
         node, stored = instance_node(instance), self.stored_groups.get(strip_instance_suffix(instance))
         for resource in self.resources_of.pop(instance, {}):
             self.resources.pop(resource, None)
@@ -499,7 +499,7 @@ class ClusterView:
     # ---------------------------------------------------------------- queries
 
     def corrupt_revision(self, key: str) -> int | None:
-        """Return the revision of a corrupt record; None if the record is not corrupt."""
+        """Return the etcd revision of `key` if its value is corrupt, otherwise None."""
         return self._revisions[key] if key in self.corrupt else None
 
     @property
@@ -553,9 +553,9 @@ class ClusterView:
         return self.authority.voters & self.able_to_vote()
 
     def able_to_vote(self) -> frozenset[int]:
-        """Return the ids of the nodes, and of the witness or quorum storage, that could serve as etcd voters now.
+        """Return the ids of all potential etcd voters that work now: nodes, and the witness or quorum storage.
 
-        A node that is up but whose etcd member has failed is excluded. A joining node whose member works is included.
+        A node counts if it is up or joining, and its etcd member works.
         """
         failing = {
             node
@@ -593,7 +593,7 @@ class ClusterView:
         return group_status if current else None
 
     def readers_of(self, groups: Iterable[str]) -> set[str]:
-        """Return the groups whose clients read from the replicas of any of these groups."""
+        """Return the groups that are configured to serve reads from the replicas of any of `groups`."""
         if not self.readers:
             return set()
         names = {self.groups[group].record.name.casefold() for group in groups if group in self.groups}
@@ -613,7 +613,7 @@ class ClusterView:
         return companions | self.readers_of(groups) | stored
 
     def assigned_ids(self, group: str) -> list[str]:
-        """Return the group's id and the ids of its clone instances. Omit the group's id if it has no owner."""
+        """Return the ids of the group's clone instances, preceded by `group` itself if it has a placement record."""
         instances = [instance for _, instance in sorted(self.instances.get(group, {}).items())]
         return [group, *instances] if group in self.assignments else instances
 
@@ -650,7 +650,7 @@ class ClusterView:
 
 
 def _replace_entry(tables: dict[str, dict[T, V]], group: str, at: T, entry: V | None) -> None:
-    """Set an entry of a nested table, or remove it if None. Copy the inner table, which other views may share."""
+    """Set `tables[group][at]` to `entry`, or delete it if `entry` is None. The inner dict is copied on write."""
     table = tables.get(group, {}).copy()
     table.pop(at, None)
     if entry is not None:

@@ -18,14 +18,14 @@ MAX_TRACKED_FUTURE_TIMES: Final = 10_000
 class FutureTimestampTracker(MutableState):
     """Remembers when this node first saw each stored timestamp that was in the future (decision 0216).
 
-    Clock skew causes such timestamps. A delay that counted from one could keep a group offline for hours, so the delay
-    counts from when this node first saw the timestamp.
+    Clock skew causes such timestamps. A delay measured from a future timestamp could keep a group offline for hours. So
+    the delay is measured from when this node first saw the timestamp.
     """
 
     _met_s: dict[float, float] = {}
 
     def clamp_to_past(self, at_s: float, wall_s: float) -> float:
-        """Return the timestamp `at_s`. If it was in the future when first seen, return when it was first seen."""
+        """Return `at_s`, unless that timestamp was in the future. Then return the time this node first saw it."""
         if at_s <= wall_s and at_s not in self._met_s:
             return at_s
         met_s = self._met_s[at_s] = min(self._met_s.pop(at_s, wall_s), wall_s)
@@ -54,5 +54,5 @@ class DecisionTime(LocalValue):
     """Formats a wall-clock time as the end of a sentence, such as " at 22:07". Empty if the time is unknown."""
 
     def clamp_to_past(self, at_s: float) -> float:
-        """Return the timestamp `at_s`. If it was in the future when first seen, return when it was first seen."""
+        """Return `at_s`, unless that timestamp was in the future. Then return the time this node first saw it."""
         return self.future_times.clamp_to_past(at_s, self.wall_s) if self.future_times is not None else at_s

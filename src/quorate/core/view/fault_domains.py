@@ -32,7 +32,7 @@ def _places(site: str, inner: tuple[str, ...]) -> Iterator[tuple[FaultDomainKind
 
 
 def fault_domains(view: ClusterView, *, without: int = 0) -> dict[str, FaultDomain]:
-    """Return all fault domains by lowercase name. Ignore the location of the node `without`."""
+    """Return all fault domains by lowercase name. Omit domains that exist only because node `without` names them."""
     found = dict(configured_domains(view).domains)
     for node, known in sorted(view.nodes.items()):
         parent = ""

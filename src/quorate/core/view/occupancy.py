@@ -76,7 +76,7 @@ class NodeLoadTracker:
     """Tracks the groups, used capacity and affinity classes of every node, for placement."""
 
     def __init__(self, base: NodeLoadTracker | None = None) -> None:
-        """Create an empty tracker, or a copy-on-write overlay of `base`, which must not change meanwhile."""
+        """Create an empty tracker, or a copy-on-write overlay of `base`. Do not modify `base` afterwards."""
         self._base = base
         self._loads: dict[int, NodeLoad] = dict(base.nodes()) if base is not None else {}
         self._own: set[int] = set()
@@ -168,7 +168,7 @@ def _note(groups: set[str], group: str, sign: int) -> None:
 def current_allocation(
     spec: GroupSpec, intent: GroupIntent, assignment: Assignment | None, status: GroupStatus | None
 ) -> Allocation | None:
-    """Return the node and capacity that a group occupies; None if it is not meant to run or cannot be placed."""
+    """Return the node and capacity that a group occupies; None if the group should be offline or has no node."""
     if assignment is None or not should_group_be_online(intent):
         return None
     if assignment.phase == "hold" and status is not None and status.stopped:
@@ -179,7 +179,7 @@ def current_allocation(
 
 
 def build_allocation(spec: GroupSpec, node: int, leaving: int = 0) -> Allocation:
-    """Build a group's allocation on `node`. `leaving` is the node where it is still stopping, or 0."""
+    """Build a group's share of the load of `node`. `leaving` is the node that the group moves away from, or 0."""
     if not (spec.anti_affinity_class_names or spec.affinity_class_names or spec.spread_class_names):
         return Allocation(node, spec.demand, (), leaving)
     kinds = (

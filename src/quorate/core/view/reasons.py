@@ -1,7 +1,7 @@
-"""Format decision reasons, assignment causes and fencing evidence as sentences, from the message catalog.
+"""Format the reasons for the cluster's decisions as sentences, such as why a group moved to a node.
 
-A `Reason` has a code and the values for the placeholders of its message. If a newer node wrote a code that this version
-does not know, the code itself is shown.
+A `Reason` has a code that selects a template in the message catalog, and values for the template's placeholders. An
+unknown code, such as one from a newer release, is shown as it is.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ def describe_assignment_cause(cause: str) -> str:
 
 
 def proof_sentence(proof: str) -> str:
-    """Return the message that says how a lost node is known to have stopped, such as by fencing."""
+    """Return the text that says why a lost node is known to have stopped, for example because it was fenced."""
     found = STOP_PROOFS.get(proof)
     return found.text if found is not None else proof
 

@@ -132,7 +132,7 @@ class WriteLoad:
         return {int(word) for word in words}
 
     def can_write(self) -> bool:
-        """Wait until more writes are acknowledged. Return False on timeout."""
+        """Return True once `MIN_WRITES_AFTER_FAILURE` more writes are acknowledged, or False on timeout."""
         with self._changed:
             wanted = len(self.acknowledged) + MIN_WRITES_AFTER_FAILURE
             return self._changed.wait_for(lambda: len(self.acknowledged) >= wanted, RECOVERY_TIMEOUT_S)
@@ -150,7 +150,7 @@ class WriteLoad:
 
 
 class FaultInjector:
-    """Injects failures into a replicated group. Each failure is a context manager that undoes it on exit."""
+    """Injects failures into a replicated group. Each failure lasts for the duration of a `with` block."""
 
     def __init__(self, scenario: Scenario, group: str, choose: random.Random) -> None:
         self._scenario, self._lab, self._group, self._choose = scenario, scenario.lab, group, choose
@@ -352,7 +352,7 @@ def inject_failures(
 def _inject_and_check(
     trial: FaultInjector, failure: Callable[[], contextlib.AbstractContextManager[None]], clients: WriteLoad
 ) -> str:
-    """Inject one failure. Return "" if clients can write afterwards, or else the reason. May raise LabError."""
+    """Inject a failure and check that clients can write. Return an error text or "". May raise LabError."""
     trial.wait_for_replicas()  # without them, the cluster may have to wait for the nodes that fail
     with failure():
         if not clients.can_write():

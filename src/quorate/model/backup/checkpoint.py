@@ -26,7 +26,7 @@ class Checkpoint(Value, frozen=True, kw_only=True):
 class CheckpointState(Value, frozen=True, kw_only=True):
     """The metadata of a checkpoint: a copy in etcd of a resource's files, restored after a failover.
 
-    There are two buffers, and `slot` names the current one. A save writes the other buffer, then switches `slot`.
+    etcd has two slots for the content, and `slot` names the current one. A save fills the other slot, then switches.
     """
 
     slot: Literal["a", "b"] = "a"
@@ -49,7 +49,7 @@ class CheckpointState(Value, frozen=True, kw_only=True):
 
     @property
     def max_chunks(self) -> int:
-        """Return an upper bound on the number of chunks in etcd, in each of the two buffers (slots)."""
+        """Return an upper bound on the number of chunks that one slot of this checkpoint has in etcd."""
         return max(self.chunks, self.begun_chunks)
 
 

@@ -44,8 +44,8 @@ def settable_property(
 ) -> PropertyDefinition:
     """Define a settable property, with the type and default of the field `name` in the class `record`.
 
-    With `set_by_type`, the default comes from the resource type instead. `alias` is the property's name in Windows
-    Server Failover Clustering (WSFC).
+    If `set_by_type` is True, each resource type sets its own default. `alias` is the property's name in Windows Server
+    Failover Clustering (WSFC).
     """
     annotation, field = field_types_and_defaults(record)[name]
     kind, default = _kind_and_default(field)

@@ -1,7 +1,7 @@
 """The built-in properties of resources and resource types (behaviours 05 §4 and §5).
 
-`ResourceSpec` has the types and defaults for resources. A resource type's properties are read-only: they come from its
-manifest.
+`ResourceSpec` defines the data types and defaults of the resource properties. The properties of a resource type are
+read-only, because they come from its manifest.
 """
 
 from __future__ import annotations

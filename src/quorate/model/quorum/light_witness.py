@@ -36,6 +36,6 @@ class LightWitnessRecord(Value, frozen=True, kw_only=True):
 def next_witness_record(
     previous: LightWitnessRecord | None, seen: int, *, cluster: str, holder: int, claim: str
 ) -> LightWitnessRecord:
-    """Build the next witness record. Its generation exceeds that of `previous`, and the number `seen`."""
+    """Build the next tiebreaker record, with a generation above both `previous.generation` and `seen`."""
     generation = max(previous.generation if previous is not None else 0, seen) + 1
     return LightWitnessRecord(cluster=cluster, generation=generation, holder=holder, claim=claim)

@@ -103,8 +103,7 @@ class WitnessHostState(Value, frozen=True, kw_only=True):
 class WitnessLogPosition(Value, frozen=True, kw_only=True):
     """The Raft log position of a witness host's etcd member, used to detect a disk that was rolled back.
 
-    The witness host sends its position to the nodes. Each node replies with the highest position recorded for that
-    member.
+    The witness host sends its position to the nodes. Each node replies with the highest position it has recorded.
     """
 
     member: str

@@ -26,7 +26,7 @@ _WORK_ALONE: Final = frozenset({"db2", "mpathpersist", "mysql", "pgsql", "redis"
 
 
 def is_ocf_agent_type(type_name: str) -> bool:
-    """Return True if this resource type is a non-promotable OCF agent: its name starts with `ocf:`."""
+    """Return True if the resource type's name starts with `ocf:`, the prefix of non-promotable OCF agents."""
     return type_name.startswith(OCF_TYPE_PREFIX)
 
 

@@ -38,7 +38,7 @@ def instance_group_spec(spec: GroupSpec, node: int, node_name: str) -> GroupSpec
 
 
 def can_be_cloned(spec: ResourceSpec) -> bool:
-    """Return True if the resource may be cloned. Resources that save files in etcd (checkpoints) may not."""
+    """Return True if the resource supports cloning, and does not save files in etcd (`checkpoints`)."""
     return spec.can_be_cloned and not spec.checkpoints
 
 

@@ -91,7 +91,7 @@ class ReusableDataDirectory(Value, frozen=True, kw_only=True):
 
 
 class DatabaseJobStatus(Value, frozen=True, kw_only=True):
-    """The progress or result of a PostgreSQL backup or restore job. Failures are reported as errors instead."""
+    """The progress or result of a PostgreSQL backup or restore job. A failed job raises an error instead."""
 
     is_done: bool = False
     progress: str = ""

@@ -69,7 +69,7 @@ class _Parser:
         return self.at < len(self.tokens) and (_is_name(word := self.tokens[self.at][0]) or word == "(")
 
     def _skip_parenthesis(self) -> None:
-        """Skip past the closing parenthesis, so that one error is reported only once."""
+        """Skip past the closing parenthesis after a syntax error, to avoid follow-up errors."""
         while self.at < len(self.tokens) and self.tokens[self.at - 1][0] != ")":
             self.at += 1
 
@@ -133,7 +133,7 @@ def referenced_resources(expression: DependencyExpression) -> tuple[str, ...]:
 
 
 def optional_dependencies(dependencies: Mapping[str, DependencyExpression]) -> set[str]:
-    """Return the optional resources: "or" alternatives, and resources that only optional ones need."""
+    """Return the resources that are needed only as alternatives in an `or`, or only by other such resources."""
     needed_by: dict[str, set[str]] = {}
     for resource, expression in dependencies.items():
         for part in expression:

@@ -1,7 +1,7 @@
 """The key-value data that a group's programs store in etcd, and the node attributes of OCF agents.
 
-One etcd record holds all of a group's data, so a single read suffices to enforce the size limits. Each resource also
-has such a record, for use by its resource type.
+One etcd record holds all of a group's data, so a single read suffices to enforce the size limits. Resource types use
+the same record format to store private values for each resource.
 """
 
 from __future__ import annotations

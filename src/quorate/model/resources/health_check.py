@@ -75,7 +75,7 @@ def parse_health_check(text: str) -> HealthCheck | None:
 
 
 def _is_host(host: str) -> bool:
-    """Return True for an IP address or a DNS name. A name that ends with a number is a mistyped address."""
+    """Return True if `host` is a valid IP address or DNS name. Reject mistyped addresses such as 10.0.0.999."""
     labels = host.removesuffix(".").split(".")
     if not host.startswith("[") and not labels[-1].isdigit():
         return all(_LABEL.fullmatch(label) for label in labels)

@@ -1,7 +1,7 @@
 """Digests that identify the known-good configurations of a resource (decisions 0091 and 0214).
 
-A configuration is known-good once the resource has been online with it. Until then the resource is on *probation*: if
-it fails, the cluster does not move the other resources of its group. Health checks are tracked separately.
+A configuration is known-good once the resource has been online with it. Until then the resource is on *probation*: its
+failure does not move the rest of its group. The health check settings have a separate digest.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class _DigestInput(Value, frozen=True, kw_only=True):
 def settings_digest(spec: ResourceSpec) -> str:
     """Return a digest of a resource's type, properties and secrets.
 
-    If the resource has per-node property overrides, return two digests as `A:B`. Only B covers the overrides.
+    If the resource has per-node property overrides, append a colon and a second digest that includes them.
     """
     secrets = tuple(sorted((name, secret.set_by) for name, secret in spec.secrets.items()))
     general = without_overrides(spec.stored_properties)

@@ -196,7 +196,7 @@ def check_property_value(definition: PropertyDefinition, value: PropertyValue, p
 
 
 def check_property_count(given: Sized, known: int, owner: str, where: str) -> Problem | None:
-    """Return an error if `given` has far more entries than the number `known`, to avoid slow validation."""
+    """Return an error if `given` has far more than `known` properties, as validating them would be slow."""
     if len(given) <= known + MAX_REPORTED_PROBLEMS:
         return None
     return error("too_many_properties", where=where, given=len(given), owner=owner, known=known)

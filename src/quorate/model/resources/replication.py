@@ -88,7 +88,7 @@ class ReplicationRecord(Value, frozen=True, kw_only=True):
     """The data identities from before adoptions, the newest first. A rebuild may overwrite such data."""
 
     def relies_on(self, node: int) -> bool:
-        """Return True if any durability record that may still apply names the node as primary or standby."""
+        """Return True if the cluster relies on this node, as primary or synchronous standby, to hold committed data."""
         return any(node == one.primary or node in one.setting.members for one in self.durability)
 
 

@@ -74,7 +74,7 @@ class Timeouts(Value, frozen=True, kw_only=True):
 
 
 class RequiredDependency(Value, frozen=True, kw_only=True):
-    """A dependency that every resource of a type must have: on one of `type_names` or `resource_class`."""
+    """A dependency that each resource of a type must have. The target is given by type name or resource class."""
 
     type_names: tuple[str, ...] = ()
     resource_class: ResourceClass | None = None
@@ -86,8 +86,8 @@ class Manifest(Value, frozen=True, kw_only=True):
     With `stop_failure_endangers_data`, a failed stop blocks failover until the resource is known to have stopped.
 
     `handle_kinds` lists the kinds of OS objects that the type creates, such as `process`, `address` or `file_system`.
-    `unknown` stands for changes that only the type's code can undo. If the kernel cannot remove an object in time,
-    failover requires a watchdog, a disk reservation or fencing (design §4).
+    The kind `unknown` stands for changes that only the type's code can undo. The kinds decide whether failover waits
+    only for lease expiry, or also needs a watchdog, a disk reservation or fencing (design §4).
     """
 
     name: str
@@ -143,7 +143,7 @@ class Manifest(Value, frozen=True, kw_only=True):
 
     @property
     def required_proof(self) -> ProofLevel:
-        """What failover of this type must wait for after a node is lost: `lease` expiry or `watchdog` reset."""
+        """The event that failover must wait for after a node is lost: `lease` expiry or a `watchdog` reset."""
         harmless = KERNEL_ENFORCED_HANDLE_KINDS | {
             "replicated_disk"
         }  # the old primary can acknowledge no write (decision 0267)
@@ -171,7 +171,7 @@ class Manifest(Value, frozen=True, kw_only=True):
         return characteristic in TypeCharacteristic(self.characteristics)
 
     def with_secrets(self, names: Iterable[str]) -> Manifest:
-        """Return a copy of the manifest with the named properties marked secret, if they have `may_be_secret`."""
+        """Return a copy of the manifest in which the named properties are secret, where the type allows that."""
         chosen = {found.name for name in names if (found := self.find(name)) is not None and found.may_be_secret}
         if not chosen:
             return self

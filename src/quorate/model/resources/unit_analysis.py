@@ -149,7 +149,7 @@ def _clean_stop_reason(own: UnitProperties, parts: list[str]) -> str:
 
 
 def _companion_units(settings: UnitProperties) -> set[str]:
-    """Return the units that stop together with a unit, excluding plain dependencies such as rpcbind."""
+    """Return the systemd units that stop when this unit stops, such as those with `PartOf=` this unit."""
     return _names(settings, "ConsistsOf") | (_names(settings, *_PULLED) & _names(settings, *_TIED))
 
 

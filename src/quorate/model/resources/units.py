@@ -44,6 +44,6 @@ def is_essential_unit(unit: str) -> bool:
 
 
 def unit_name_of_type(type_name: str) -> str:
-    """Return the systemd unit of a resource type, for example `nginx.service`. Return "" for any other type."""
+    """Return `nginx.service` for the resource type `systemd:nginx`, or "" for a type without that prefix."""
     name = type_name.removeprefix(SYSTEMD_TYPE_PREFIX)
     return "" if name == type_name else f"{name.removesuffix(SERVICE_UNIT_SUFFIX)}{SERVICE_UNIT_SUFFIX}"

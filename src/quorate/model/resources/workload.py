@@ -223,7 +223,7 @@ class GroupMoveRequest(Value, frozen=True, kw_only=True):
 
     @property
     def is_immediate(self) -> bool:
-        """True if the move is neither queued nor a cancellation. The group then moves before it may start."""
+        """True if the move must happen before the group starts. False for queued moves and cancellations."""
         return not self.queue and not self.cancels
 
 
@@ -405,7 +405,7 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
 
     @property
     def awaits_check(self) -> bool:
-        """True if the resource is online, but its previously working health check has not passed yet."""
+        """True if the resource is online, but must still pass a health check that has passed in an earlier run."""
         check = self.flags.check
         return self.state == "online" and self.check_is_proven and not (check is not None and check.has_passed)
 

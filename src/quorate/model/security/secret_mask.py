@@ -26,7 +26,7 @@ class SecretMask:
     """Replaces secrets with `***`, including their URL, JSON, shell and base64 encodings."""
 
     def __init__(self, parts: Iterable[str] = ()) -> None:
-        """Create a mask for the single-line secret strings in `parts`, from `substrings_to_mask`."""
+        """Create a mask for the secret strings in `parts`. Use `substrings_to_mask` to split secrets into parts."""
         self.parts = tuple(dict.fromkeys(parts))
         self._encodings = sorted({form for part in self.parts for form in _encodings(part) if len(form) > 1})
         self._longest = max(map(len, self._encodings), default=0)
@@ -90,7 +90,7 @@ class MaskedStream:
 def decode_complete_lines(data: bytes, limit: int, *, keep_tail: bool = False) -> str:
     """Decode program output. If the output was truncated at `limit` bytes, drop the partial line.
 
-    That line could hold part of a secret. With `keep_tail`, it is the first line; otherwise it is the last.
+    A partial line could hold part of a secret. Set `keep_tail` if the start of the output was cut off, not the end.
     """
     if len(data) < limit:
         return data.decode(errors="replace")

@@ -48,8 +48,8 @@ def secrets_in_text(text: str) -> Iterator[tuple[str, str]]:
 def substrings_to_mask(value: object, *, has_names: bool = False) -> list[str]:
     """Return the parts of a secret value that need masking, because a program might print one part alone.
 
-    The parts are each line, embedded passwords, and the path of a URL (often a webhook's token). With `has_names`,
-    `value` holds NAME=value entries, whose names are not secret.
+    The parts are each line, each embedded password, and the path of each URL. If `has_names` is True, `value` holds
+    NAME=VALUE entries, and only each VALUE is secret.
     """
     entries = value if isinstance(value, list | tuple) else () if value is None else (value,)
     parts: list[str] = []

@@ -20,8 +20,8 @@ ARCHIVE_PREFIX: Final = "retired-"
 def archive_state(file_paths: FilePaths, suffix: str) -> Path:
     """Archive the state directory by renaming it, and return its new path. May raise OSError.
 
-    Also prevent the resources' systemd units from starting on this machine, because other nodes may still run them.
-    Also delete leftover replication keys.
+    Also delete leftover replication keys, and block the resources' systemd units on this machine, because other nodes
+    may still run those units.
     """
     if file_paths.owns_machine:
         block_units()

@@ -179,7 +179,7 @@ class ApiContext:
         return None
 
     def vote_change_blocker(self) -> str:
-        """Return why a change of etcd's voters must wait, or "". Only the coordinator returns a reason."""
+        """Return why a change of etcd's voters must wait, or "". Always "" unless this node is the coordinator."""
         return self._votes_waiting() if self.leads() else ""
 
     def entropy(self, count_bytes: int) -> bytes:
@@ -205,7 +205,7 @@ class PreflightRunner:
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_PREFLIGHTS)
 
     async def run(self, request: PreflightRequest) -> PreflightResult | None:
-        """Run the resource type's check and return its response, or None on a timeout."""
+        """Check in a subprocess whether this node can run the requested resource. Return None on timeout."""
         argv = python_module_argv("quorate.resource_host.node_check")
         timeout_s = LONG_PREFLIGHT_TIMEOUT_S if request.is_patient else self._timeout_s
         program = ChildProgram(

@@ -1,7 +1,7 @@
 """Start and stop the API's listeners.
 
-Importing the API code is slow. The import runs in a thread, so that the daemon does not appear hung. It first waits
-briefly for a lease renewal, because competing for the CPU could make the node lose its lease.
+Importing the API code is slow, so a thread does the import, and the daemon does not appear hung. Before the import, the
+daemon waits briefly for a lease renewal, which must not compete with the import for the CPU.
 """
 
 from __future__ import annotations

@@ -225,7 +225,7 @@ class BackgroundTasks:
         self._run_loop.supervise("local alerts", self.local_alerts.run, ThreadLimiter(ALERT_THREADS))
 
     async def _read_problems(self) -> tuple[Problem, ...]:
-        """Return the cluster's current problems. In a large cluster, that keeps a thread busy for a second."""
+        """Return the problems that the cluster status lists. The query runs in a thread, as it can be slow."""
         await in_thread(importlib.import_module, "quorate.control.queries.status")  # large, so not at the start
         from quorate.control.execution.read_context import run_in_thread
         from quorate.control.queries.status import cluster_status

@@ -52,7 +52,7 @@ class DecisionLog:
         )
 
     def log_group_state(self, group: str, *, online: bool) -> None:
-        """Log that a group on this node has reached its desired state, or has left this state."""
+        """Log that a group on this node has come online, has gone offline, or is changing state."""
         offline = online and not self._view.intent(group).persistent_state
         event = "group offline" if offline else "group online" if online else "group changing"
         log.info(event, group=group, group_name=self._group_name(group), operation=self._operation(group))

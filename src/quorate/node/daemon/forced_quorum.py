@@ -12,7 +12,7 @@ from quorate.wire.sentinel_channel import MemberProgress, StopProcess
 def stop_if_quorum_was_forced(context: NodeContext) -> bool:
     """If heartbeats show that quorum was forced without this node, stop all resources and etcd.
 
-    Return True in that case; the daemon must then exit. The local etcd member may be unable to detect this itself.
+    Return True in that case; the daemon must then exit.
     """
     newer = {one.peer.node: one.epoch for one in peers_on_newer_timeline(context.known_epoch, context.heard())}
     if not newer:

@@ -257,9 +257,9 @@ class HostConnection:
         self._write(channel.Prepare(spec.id))
 
     async def search(self, resource: str, spec: ResourceSpec | None, *, may_stop: bool) -> str | None:
-        """Probe for leftovers of a resource on this node, and stop them if `may_stop` is set.
+        """Check whether a resource that should be stopped is active here, and stop it if `may_stop` is set.
 
-        Return a description of what was found, "" if nothing was, or None if the probe cannot run now.
+        Return a description of the active resource, "" if it is inactive, or None if the check cannot run now.
         """
         if not self.has_reported:
             return None

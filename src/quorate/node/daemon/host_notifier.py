@@ -118,8 +118,7 @@ class HostNotifier:
     def _notify_deletion(self, spec: ResourceSpec) -> None:
         """Unload a deleted resource from its host process.
 
-        The resource type's deletion hook runs only on the group's owner. With `delete_requires_all_nodes`, it runs on
-        every node.
+        The type's deletion hook runs on the group's owner, or on every node if `delete_requires_all_nodes` is set.
         """
         is_notified = spec.delete_requires_all_nodes or spec.group in self._decisions.runs
         connections = [connection for connection in self._connections() if spec.id in connection.open_resources]

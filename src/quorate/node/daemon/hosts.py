@@ -165,10 +165,10 @@ class HostConnections:
                     connection.send(command)
 
     def _host_for(self, spec: ResourceSpec) -> HostConnection:
-        """Return the connection to the host process in which a resource must start.
+        """Return the connection to the resource host process that must start this resource.
 
-        A replicated resource stays in the process that has already loaded it. Otherwise two processes could run the
-        replica on the same data.
+        If a process has already loaded a replicated resource, that process is chosen. Otherwise two processes could run
+        the replica on the same data.
         """
         specified = self.connection(resource_host_name(spec))
         if not spec.is_replicated:
@@ -274,9 +274,9 @@ class HostConnections:
                 self._host_for(spec).prepare(spec)
 
     async def search(self, resource: str, *, may_stop: bool) -> str | None:
-        """Probe for leftovers of a resource on this node, and stop them if `may_stop` is set.
+        """Check whether a resource that should be stopped is active here, and stop it if `may_stop` is set.
 
-        Return a description of what was found, "" if nothing was, or None if the probe cannot run now.
+        Return a description of the active resource, "" if it is inactive, or None if the check cannot run now.
         """
         if self._group is None or not self.all_reported():
             return None
@@ -314,7 +314,7 @@ class HostConnections:
     # ---------------------------------------------------------------- reports from hosts
 
     def _connections_with(self, resource: str) -> list[HostConnection]:
-        """Return the connections to the processes that run a resource. If none does, use its default host."""
+        """Return the connections to the processes that run a resource, or else to the one that would start it."""
         connections = [connection for connection in self._connections.values() if resource in connection.running]
         if connections:
             return connections
@@ -409,10 +409,11 @@ class HostConnections:
         self._decisions.on_contact_lost(self._resources_of(host))
 
     def _on_inventory(self, host: str, current: frozenset[str]) -> None:
-        """Handle a host process's complete list of running resources. Unlisted resources count as stopped.
+        """Handle `current`, the list of all resources that run in the resource host process `host`.
 
-        This is safe, because a host restarts only after all its resources are gone. After an upgrade, resources may
-        still run in hosts of the old release. The list is therefore handled only after those hosts have reported.
+        The process's unlisted resources count as stopped: the process restarts only after all its resources are gone.
+        After an upgrade, this method first waits for the lists of the old release's processes, which may still run
+        resources.
         """
         if not host.startswith(PREVIOUS_RELEASE_HOST_PREFIX) and self._awaits_previous_release_hosts():
             self._waiting_inventories[host] = current

@@ -94,9 +94,9 @@ def unusable_networks(addresses: Mapping[str, str], usable_addresses: frozenset[
 def addresses_if_all_links_down(
     addresses: Mapping[str, str], quiet: Iterable[str], usable_addresses: frozenset[str] | None
 ) -> tuple[str, ...]:
-    """Return this node's heartbeat addresses if all their links are down, or () if any link may be up.
+    """Return this node's heartbeat addresses if all their links are down. Otherwise return ().
 
-    `quiet` names the networks that carry no heartbeats.
+    `quiet` names the networks to ignore, because they carry no heartbeats.
     """
     known_by = {network: address for network, address in addresses.items() if network not in set(quiet)}
     if usable_addresses is None or len(unusable_networks(known_by, usable_addresses)) < len(known_by):

@@ -20,7 +20,7 @@ class PeerEndpoints:
     """Keeps the sentinel's peer addresses and the etcd client's endpoints up to date."""
 
     def __init__(self, context: NodeContext, trusts_own_member: Callable[[], bool]) -> None:
-        """Create the updater. `trusts_own_member` returns False until the local etcd data has been verified."""
+        """`trusts_own_member()` returns True once the local etcd member's data has been verified."""
         self._context = context
         self._trusts_own_member = trusts_own_member
         self._last_sent: channel.SetPeerAddresses | None = None
@@ -46,7 +46,7 @@ class PeerEndpoints:
         self.update_endpoints()
 
     def on_report(self) -> None:
-        """Reorder the etcd endpoints if the sentinel's report shows a change in which peers are reachable."""
+        """Reorder the etcd client's endpoints if the latest heartbeats show a change in the reachable peers."""
         context = self._context
         heard = {one.peer.node for one in context.heard() if not one.silent}
         silent_nodes = frozenset(spec.node for spec in context.nodes()) - heard - {context.node}

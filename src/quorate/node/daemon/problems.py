@@ -117,16 +117,16 @@ class LocalProblemCollector(LocalValue):
         return stale_member_data_error(context.local_spec().name, what)
 
     def _failed_tasks(self) -> Problem | None:
-        """Return a warning if background tasks have failed and this node's status in etcd does not say so yet."""
+        """Return a warning about failed background tasks, unless etcd already records such a failure."""
         failed, known = self.context.supervisor.failures(), self.context.view.store_member_status(self.context.node)
         if not failed or (known is not None and known.failed_tasks):
             return None
         return failed_tasks_warning(self.context.local_spec().name, failed)
 
     def _older_release(self) -> Problem | None:
-        """Return an error if this node runs a release that is too old for the cluster.
+        """Return an error if this node runs a Quorate release that is too old for the cluster.
 
-        Only this node can report the error: it does not try to join, so the other nodes never learn its release.
+        Such a node does not try to join, so the other nodes never learn its release and cannot report the error.
         """
         view, name = self.context.view, self.context.local_spec().name
         if functional_level(view) <= LOCAL_SOFTWARE_INFO.release:

@@ -45,7 +45,7 @@ class InstalledTypes:
         """The same for code submitted for registration, by name and version."""
 
     def find(self, type_name: str) -> Manifest | None:
-        """Return a type's manifest, or None if this node cannot use it. Read the type only on a cache miss."""
+        """Return a resource type's manifest from the cache or by loading the type; None if the type is unusable."""
         if type_name not in self._manifests:
             self.why_unusable(type_name)
         result = self._manifests[type_name]
@@ -66,7 +66,7 @@ class InstalledTypes:
     def read_code(self, type_name: str, code: str) -> Manifest | str:
         """Return the manifest that a resource type's source code defines, or an error message.
 
-        A worker thread loads the code. A call in the event loop returns the cached result, or raises TypeNotLoaded.
+        Loading is slow, so it runs only in worker threads. In the event loop, a cache miss raises TypeNotLoaded.
         """
         key = type_name, code_digest(code.encode())
         if not is_in_event_loop():

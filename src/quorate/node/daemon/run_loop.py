@@ -36,7 +36,7 @@ from quorate.wire import sentinel_channel as channel
 
 
 class RunLoop:
-    """Drives the daemon's state machine, and executes its outputs. Only `exit` may be called before `start`."""
+    """Drives the daemon's state machine, and executes its outputs. Call `start` first."""
 
     def __init__(self, context: NodeContext, decisions: DaemonStateMachine, decision_log: DecisionLog) -> None:
         self._context = context
@@ -89,8 +89,8 @@ class RunLoop:
     def exit(self, *, stop_node: bool, archive_state: str = "", restart: bool = False) -> None:
         """Make the daemon exit, and tell the sentinel (the node's supervisor process) what to do next.
 
-        With `stop_node`, the sentinel exits too. With `restart`, its exit status requests a restart of the node. A
-        non-empty `archive_state` is the name suffix under which the sentinel archives the state directory.
+        With `stop_node`, the sentinel exits too. With `restart`, the sentinel asks to be started again. If
+        `archive_state` is set, the sentinel archives the state directory, with that string as the name suffix.
         """
         self._context.send_to_sentinel(channel.DaemonExiting(stop_node, archive_state, restart))
         self.ended.set()
@@ -193,7 +193,7 @@ class RunLoop:
         self.ended.set()
 
     def on_command_not_sent(self, spec: ResourceSpec, why: str) -> None:
-        """Record that a resource's start command was dropped. `why` is the error, or "" if it was just obsolete."""
+        """Record that a resource's start command was not sent. `why` is "" if it was no longer needed."""
         self._decisions.on_command_not_sent(spec, why)
         self.step()
 

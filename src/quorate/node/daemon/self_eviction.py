@@ -1,8 +1,8 @@
 """Shut this node down when it is evicted from the cluster (behaviours 02 §5.3).
 
-The node stops cleanly, but its etcd member keeps running until the cluster has removed it: with two voters, a
-membership change needs both votes. The node then exits and archives its state directory. A node that was down during
-its eviction archives the directory at its next start.
+The node stops cleanly, but keeps its etcd member running until that member is removed. With two voters, the removal
+needs both votes. The node then exits and archives its state directory. A node that was down during its eviction
+archives the directory at its next start.
 """
 
 from __future__ import annotations

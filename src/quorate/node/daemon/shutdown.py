@@ -155,6 +155,6 @@ class GracefulShutdown:
 
 
 def archive_suffix_if_destroyed(context: NodeContext) -> str:
-    """Return the suffix for the archived state directory if the cluster is being destroyed, else ""."""
+    """Return the suffix for archiving the state directory, or "" unless the cluster is being destroyed."""
     cluster = context.view.cluster
     return f"node-{context.node}" if cluster is not None and cluster.record.destroyed is not None else ""

@@ -1,4 +1,4 @@
-"""React to store changes: stop or evict this node, update its settings, and save the node list."""
+"""React to changes in etcd: carry out a requested stop or eviction of this node, and apply new settings."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Collect troubleshooting data: diagnostics of this machine, and its logs.
 
-Administrators may pass this data on, so this module masks all of the cluster's current secrets in it. A single
-resource's log is the exception: there, only the secrets of that resource are masked.
+Administrators may share this data, so the cluster's current secrets are masked. When the log of one resource is
+requested, only that resource's secrets are masked.
 """
 
 from __future__ import annotations

@@ -40,10 +40,10 @@ class UpgradeRefused(Exception):
 
 
 def installed_python_path(running: Path) -> str:
-    """Return the path of the Python interpreter to upgrade to. `running` is the running release's directory.
+    """Return the path of the installed release's Python interpreter, or the current one if none is installed.
 
-    Without a package installation, return the current interpreter. Raises UpgradeRefused if non-root users can modify
-    the installed interpreter, because root will execute it.
+    `running` is the directory of the release that runs now. Raises UpgradeRefused if non-root users can modify the
+    installed interpreter, because root will execute it.
     """
     installed = running.parent / "current" / "bin" / Path(sys.executable).name
     if not installed.exists():
@@ -57,7 +57,7 @@ class UpgradeTask:
     """Executes the requests to upgrade this node."""
 
     def __init__(self, context: NodeContext, api: Context, api_listens: asyncio.Event) -> None:
-        """`api` is the context for running API commands. `api_listens` is set once the API server is listening."""
+        """Set up the task. It runs API commands through `api`, once the event `api_listens` is set."""
         self._api_listens = api_listens
         self._replaced_for = ""
         self._context = context
@@ -161,7 +161,7 @@ class UpgradeTask:
 
 
 def _trial() -> tuple[str, str]:
-    """Return the arguments for `python -m` that dry-run the new supervisor process. Does a slow import."""
+    """Return the `python -m` arguments for a dry run of the new supervisor process. The first call is slow."""
     from quorate.node.sentinel.next_program import DRY_RUN_OPTION, SENTINEL_MODULE
 
     return SENTINEL_MODULE, DRY_RUN_OPTION

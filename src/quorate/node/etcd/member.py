@@ -1,8 +1,8 @@
 """Start this node's etcd member and promote it to a voter (design §3).
 
-The member joins etcd as a learner, and is promoted once it has caught up. During the promotion, the cluster cannot know
-whether the member already votes. So quorum decisions must be valid in both cases (design §4, rule 4). Each step is
-idempotent and retried until it succeeds.
+The member joins etcd as a learner, and is promoted once it has caught up. Each step is idempotent and retried until it
+succeeds. While a promotion is pending, the cluster's quorum decisions must be valid both with and without the member's
+vote (design §4, rule 4).
 """
 
 from __future__ import annotations
@@ -107,8 +107,8 @@ def learner_marker_path(data_dir: Path) -> Path:
 def archive_directory(data_dir: Path, never_voted: Path) -> str:
     """Archive a removed etcd member's data directory, and return a message for the log.
 
-    Only the newest `MAX_ARCHIVED_DATA_DIRS` archives are kept. `never_voted` is the path of a marker file. If that file
-    exists, the member was only a learner, so its directory is deleted instead of archived.
+    Only the newest `MAX_ARCHIVED_DATA_DIRS` archives are kept. If the marker file `never_voted` exists, the member was
+    only a learner, and its directory is deleted instead.
     """
     if never_voted.exists():
         shutil.rmtree(data_dir)
@@ -134,9 +134,9 @@ class LocalMember:
         may_start: Callable[[], Awaitable[bool]],
         on_archived: Callable[[], None],
     ) -> None:
-        """`may_start` returns False if the data on disk forbids starting the etcd member.
+        """Set up the manager of this node's etcd member, without starting etcd.
 
-        `on_archived` is called after a removed member's data directory has been archived.
+        `may_start` checks that the data on disk is safe to use. `on_archived` is called after old data is archived.
         """
         self._context = context
         self._view = context.view
@@ -160,7 +160,7 @@ class LocalMember:
         return self._file_paths.store / member_name(self._identity.node)
 
     async def start(self) -> None:
-        """Start the local etcd member if its data is safe to use. First wait for the list of running processes."""
+        """Wait until the node's supervisor has reported its processes, then start etcd if its data is safe to use."""
         while not self._context.processes:
             await self._context.stepped()
         if self._is_abandoned:
@@ -186,9 +186,9 @@ class LocalMember:
         return True
 
     async def start_empty(self, members: tuple[Member, ...]) -> None:
-        """Archive the etcd member's data directory, and restart the member empty with the same ID.
+        """Archive the etcd member's data directory, and restart the member with the same ID but no data.
 
-        Only safe for a learner, or for one of two voters.
+        This is safe only if the member is a learner, or if etcd has exactly two voters.
         """
         self._context.send_to_sentinel(StopProcess("etcd"))
         await asyncio.sleep(PROMOTION_POLL_INTERVAL_S)  # the sentinel may just have started it again
@@ -341,7 +341,7 @@ class LocalMember:
         return learner_marker_path(self.data_dir)
 
     def _initial_cluster(self, own: NodeSpec, members: tuple[Member, ...]) -> tuple[tuple[str, str], ...]:
-        """Return etcd's `--initial-cluster` as (name, peer address) pairs. An unnamed member gets the local name."""
+        """Return (name, peer address) pairs for `--initial-cluster`. An unnamed member is assumed to be this node."""
         return tuple(
             (m.name or member_name(own.node), m.peerURLs[0].removeprefix("https://"))
             for m in sorted(members, key=lambda member: member.id)

@@ -65,7 +65,7 @@ class MemberHealthTask:
         *,
         full_disks: Callable[[], tuple[NearlyFullDisk, ...]] = tuple,
     ) -> None:
-        """`lost_changes` returns a problem if etcd was rolled back and lacks changes that this node has read."""
+        """Set up the monitor. The callback `lost_changes` reports whether etcd has lost committed changes."""
         self._context = context
         self._view = context.view
         self._store = context.store
@@ -164,9 +164,9 @@ class MemberHealthTask:
             self._health.record_check(self._now(), responded=True)
 
     def _is_quiet(self) -> bool:
-        """Return True if this check can skip polling the local etcd member, because the cluster is idle.
+        """Return True if the cluster is idle, so that this health check need not poll the local etcd member.
 
-        Polling continues until two responses show the same revision: the Raft log position is reported one poll late.
+        The last two polls must have seen the current revision, because the Raft log position lags by one poll.
         """
         context, revision = self._context, self._view.position.revision
         return (
@@ -191,9 +191,9 @@ class MemberHealthTask:
             self._trust(False)
 
     def problem(self) -> Problem | None:
-        """Return a problem if the etcd members have different data, unless this node has recorded that in etcd.
+        """Return a problem if the etcd members have different data and etcd does not record that fact yet.
 
-        A node with diverged data may be unable to join the cluster, and then cannot record anything in etcd.
+        A node with diverged data may be unable to write to etcd, and must then report the problem itself.
         """
         known, name = self._view.store_member_status(self._node), self._context.local_spec().name
         if not self._disagrees or (known is not None and known.data_difference):
@@ -273,7 +273,7 @@ class MemberHealthTask:
         await self._store.commit(guards, [Put(key, encode(status))])
 
     def _election_ms(self, reported_ms: int) -> int:
-        """Return the election timeout to report for the local etcd member, or 0 if there is nothing to report."""
+        """Return the local etcd member's election timeout if it is misconfigured or being changed, or else 0."""
         if not self._responses:
             return reported_ms
         found_ms = read_election_timeout_ms(self._pid)

@@ -67,7 +67,7 @@ class MemberRebuildTask:
         return self._age.problem() or self._age.damage
 
     async def _resync_from(self, other: NodeSpec) -> bool:
-        """Restart the local etcd member empty, to resync from the only other voter. Return False if that is unsafe."""
+        """Wipe and restart the local etcd member, so that it resyncs from `other`. Return False if unsafe."""
         context = self._context
         urls = {context.local_spec().peer_url, other.peer_url}
 

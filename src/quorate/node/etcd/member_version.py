@@ -56,7 +56,7 @@ class MemberVersionTask:
         membership.software = replace(membership.software, etcd=report)
 
     async def run(self) -> None:
-        """Run `step` once a second. Never returns."""
+        """Check the etcd versions once a second, and restart the local member if an upgrade needs it. Never returns."""
         while True:
             await self.step(boot_time_s())
             await self._context.wait_for_next_check(CHECK_INTERVAL_S)
@@ -117,7 +117,7 @@ class MemberVersionTask:
                         self._set_report(replace(self._report, of_quorum_resource=version))
 
     async def _restart(self, pid: int) -> None:
-        """Restart the local etcd member with the installed version, or cancel the restart if it is unsafe."""
+        """Restart the local etcd member so that it runs the newly installed version. Skip the restart if unsafe."""
         context, view, report = self._context, self._view, self._report
         has_member = bool(context.local_member_url())
         if self._file is None or (has_member and (pid != self._queried_pid or pid == self._restarted_pid)):
@@ -142,7 +142,7 @@ class MemberVersionTask:
             self._set_report(replace(report, restarts=False))
 
     async def _do_others_respond(self) -> bool:
-        """Return True if all other etcd members respond and have a leader. Polls them, as the cache can lag."""
+        """Query all other etcd members, and return True if each responds and reports a Raft leader."""
         try:
             urls = self._context.other_member_urls().values()
             return all([(await self._context.etcd_client.status(url)).leader for url in urls])

@@ -1,6 +1,6 @@
-"""Detect another program that occupies a port of this node's etcd member and keeps the member from starting.
+"""Detect that this node's etcd member cannot start because another program uses one of its ports.
 
-A conflict is reported only after two consecutive checks find it. The first may have seen etcd itself, just starting.
+Two consecutive checks must find the conflict, because one check could mistake a starting etcd for another program.
 """
 
 from __future__ import annotations

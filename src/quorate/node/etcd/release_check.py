@@ -42,7 +42,7 @@ class EtcdCheckResult(LocalValue):
 
 
 def check_etcd_installed(setting: str) -> Problem | None:
-    """Return a problem if this machine has no etcd. `setting` is the `etcd` setting of node.toml."""
+    """Return a problem if no etcd executable is found. `setting` is the path configured in node.toml, or ""."""
     if setting:
         return None if os.access(setting, os.X_OK) else error("etcd_not_executable", where=setting, file=setting)
     try:
@@ -93,7 +93,7 @@ def load_versions(path: Path) -> EtcdVersions:
 
 
 def read_binary_version(binary: Path) -> str:
-    """Return an etcd binary's version; empty if it reports none, or if non-root users can modify it."""
+    """Run `etcd --version` and return the version. Return "" on failure, or if the binary is writable by non-root."""
     return check_etcd(Settings(etcd=str(binary))).version
 
 

@@ -61,10 +61,10 @@ class RollbackGuard:
     def __init__(
         self, context: NodeContext, is_ahead: Callable[[], Awaitable[bool]], is_listed: Callable[[str], Awaitable[bool]]
     ) -> None:
-        """Load the saved log positions.
+        """Load the saved Raft log positions of all etcd members.
 
-        `is_ahead` returns True if the store lacks changes that this node has read. `is_listed` returns True if etcd has
-        a member with that ID. Both may raise StoreError.
+        `is_ahead()` returns True if etcd has lost changes that this node once read. `is_listed(id)` returns True if
+        etcd has a member with that ID. Both may raise StoreError.
         """
         self._context = context
         self._node = context.node
@@ -181,16 +181,16 @@ class RollbackGuard:
         return len(self._other_voters()) + 1 + self._context.quorum_spec.votes
 
     def _has_to_compare(self, heard: Collection[PeerObservation]) -> bool:
-        """Return True if the local etcd member's data must be compared with the cluster's before the member starts.
+        """Return True if the local etcd member's data should be checked against the cluster's before it starts.
 
-        A comparison needs the other members to have quorum. If their quorum is only likely, compare just once.
+        That is the case if the other members have quorum, or if they probably have and no check has completed yet.
         """
         return has_majority_without_member(heard, self._total_votes()) or (
             not self._compared and peers_seem_to_have_quorum(heard, self._total_votes())
         )
 
     async def _compare(self) -> None:
-        """Block the local etcd member if its data conflicts with the cluster's. Do nothing if etcd is down."""
+        """Block the local etcd member if etcd has removed it, or has lost changes that this node once read."""
         removals = self._removals
         try:
             previous = self._own is not None and not await self._is_listed(self._own.member)
@@ -204,7 +204,7 @@ class RollbackGuard:
     def record_progress(self, member: int, last_entry: int, *, led: bool) -> None:
         """Record the running etcd member's Raft log position. `led` is True if the member has a leader.
 
-        Heartbeats announce this position only after the next call, because etcd may not have flushed the entry yet.
+        Heartbeats announce the position from the previous call, because etcd may not have flushed the newest entry yet.
         """
         before, self._last_progress = self._last_progress, RaftLogPosition(f"{member:x}", last_entry)
         self._had_leader, self.damage = led, ""
@@ -276,7 +276,7 @@ class RollbackGuard:
             log.warning("database member", detail=f"{self._seen_file} cannot be written: {problem}")
 
     async def check(self) -> None:
-        """Record the log positions from heartbeats. Stop this node's member if it must not run with its data."""
+        """Record the Raft log positions from heartbeats, and stop the local etcd member if its data is unsafe."""
         report = self._context.report
         if report is None:
             return
@@ -301,7 +301,7 @@ class RollbackGuard:
             self._context.send_to_sentinel(StopProcess("etcd"))
 
     async def _has_leader(self) -> bool:
-        """Ask the local etcd member whether it has a leader now. If it does not respond, use its last response."""
+        """Return True if the local etcd member has a leader. If the query fails, return the last known answer."""
         try:
             return bool((await self._context.etcd_client.status(self._context.local_member_url())).leader)
         except EtcdError:
@@ -313,7 +313,7 @@ class RollbackGuard:
         self._context.send_to_sentinel(StopProcess("etcd"))
 
     async def _block_member(self, found: LogRollback | LogAheadOfCluster | DataMismatch) -> None:
-        """Block the etcd member from starting. Save the reason on disk, unless the reason is a disk rollback."""
+        """Block the local etcd member from starting, and log why. Except for a rollback, also persist the block."""
         self.blocked_by, removals = found, self._removals
         self._context.send_to_sentinel(MemberProgress(self.local_log, in_use=False, led=False))
         log.warning("database member", detail=f"the etcd member does not run: {self.problem()}")

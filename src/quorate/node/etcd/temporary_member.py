@@ -68,7 +68,7 @@ async def fetch_members(
 def initial_cluster_peers(members: Iterable[Member]) -> PeerList:
     """Return etcd's `--initial-cluster` list for a new member, as (name, peer address) pairs.
 
-    etcd lists a member that has never started without a name. Such a member gets the name `QUORUM_MEMBER_NAME`.
+    A member that has never started has no name in etcd, and is listed as `QUORUM_MEMBER_NAME`.
     """
     return tuple((m.name or QUORUM_MEMBER_NAME, m.peerURLs[0].removeprefix("https://")) for m in members)
 

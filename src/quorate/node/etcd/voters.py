@@ -47,7 +47,7 @@ class VoterTask:
     """Changes etcd's voters while this node is the coordinator."""
 
     def __init__(self, context: NodeContext, record_open: Callable[[], str]) -> None:
-        """`record_open()` returns why voter changes must wait for the two-node tie-breaker, or "" if they need not."""
+        """Create the task. `record_open()` returns why the witness blocks voter changes now, or ""."""
         self._context = context
         self._record_open = record_open
         self.wait_reason = ""
@@ -97,7 +97,7 @@ class VoterTask:
     def _is_urgent(self) -> bool:
         """Return True if a change of etcd's voters is under way, or a voter must be removed.
 
-        Such a change must not be delayed, because a node that shuts down waits for it only briefly.
+        These changes are urgent because a node that shuts down waits only briefly for the removal of its vote.
         """
         view = self._context.view
         return self._unfinished() or bool(_nodes_losing_vote(view) & view.authority.voters)

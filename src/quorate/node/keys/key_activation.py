@@ -27,7 +27,7 @@ class KeyActivator:
         certificate_renewed: Callable[[], None],
         restart_quorum_member: Callable[[float], Awaitable[None]],
     ) -> None:
-        """`restart_quorum_member(timeout_s)` restarts the etcd member on the quorum storage, and waits for it."""
+        """`restart_quorum_member` is a callback that restarts the tiebreaker etcd member and waits for it."""
         self._restart_quorum_member = restart_quorum_member
         self._context = context
         self._certificate_renewed = certificate_renewed
@@ -50,7 +50,7 @@ class KeyActivator:
         )  # only now, so that two votes are never missing together
 
     async def _wait_for_member(self, previous: int) -> None:
-        """Wait until the restarted etcd member follows a leader. No other voter may restart before that."""
+        """Wait until the restarted etcd member has a leader. `previous` is its PID before the restart."""
         own_url = self._context.local_spec().client_url
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(MEMBER_RESTART_TIMEOUT_S):

@@ -42,7 +42,7 @@ def generate_keys(cluster_id: str, number: int) -> SharedKeys:
 
 
 def initial_keys(made: SharedKeys) -> NodeKeys:
-    """Return the keys of a new cluster as its first node stores them."""
+    """Convert a new cluster's freshly generated keys to the form in which a node stores them."""
     return NodeKeys(
         key_progress=INITIAL_ROTATION_STATUS,
         node_cas=made.node_ca,
@@ -55,7 +55,7 @@ def initial_keys(made: SharedKeys) -> NodeKeys:
 
 
 def key_progress(pki_directory: Path) -> KeyRotationProgress:
-    """Return the number and last completed step of this node's key rotation. May raise OSError and CorruptData."""
+    """Read this node's key generation and last completed rotation step. May raise OSError and CorruptData."""
     return decode(
         (pki_directory / ROTATION_STATUS_FILE).read_bytes(),
         KeyRotationProgress,
@@ -157,7 +157,7 @@ def has_matching_ca_keys(held: NodeKeys) -> bool:
 
 
 def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
-    """Write the shared keys to disk, and reissue this node's certificate with their CA. May raise OSError."""
+    """Write the cluster's shared keys to disk, and reissue this node's TLS certificate. May raise OSError."""
     from quorate.adapters import pki
 
     ca = pki.select_signing_ca(held.node_cas, held.node_ca_key.encode())

@@ -188,7 +188,7 @@ class KeyRotationTask:
             await self._store.commit(guards, [Put(key, encode(held.key_progress))])
 
     def _lease_outlasts_restart(self) -> bool:
-        """Return True if this node's lease does not depend on etcd, or is long enough to outlast an etcd restart."""
+        """Return True if this node would keep its lease while its etcd member restarts."""
         report = self._context.report
         if report is None or not renewal_needs_store(self._view.authority):
             return True

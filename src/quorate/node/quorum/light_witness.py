@@ -1,8 +1,8 @@
 """Let one of two nodes continue alone, using a light witness: a tie-breaker file or object (decision 0035).
 
 This module polls the witness and executes the decisions of `core.quorum.light_witness`. The witness stores which node
-has won the tie-break. Only the winner may remove its peer's etcd member, and it first saves that member's ID on disk.
-The witness must keep naming the winner until the removal is complete.
+has won the tie-break. Only the winner may remove the other node's etcd member, and the witness must keep naming the
+winner until that removal is complete.
 """
 
 from __future__ import annotations
@@ -83,9 +83,9 @@ class LightWitnessTask:
     # ---------------------------------------------------------------- public interface
 
     def why_record_open(self) -> str:
-        """Return why changes of etcd's voters must wait for the two-node tie-breaker, or "" if they need not.
+        """Return why the witness blocks changes of etcd's voters, or "" if it does not.
 
-        They must wait as long as the tie-breaker file or object could still let one node continue alone.
+        The witness, a tie-breaker file or object, blocks them while it could still let one node continue alone.
         """
         if light_witness_kind(self._context.quorum_spec) is None or (
             self._context.quorum_spec.model != "light_witness" and is_witness_unused(self._context.view)
@@ -114,9 +114,9 @@ class LightWitnessTask:
             log.warning("light witness", detail="the other node has not taken this one's vote away in time")
 
     async def forbids_start(self) -> bool:
-        """Return True if this node's etcd member must not start, because that would cause a split brain.
+        """Return True if starting this node's etcd member would cause a split brain.
 
-        The risk exists if the member would be the only voter, although the witness names the other node as the winner.
+        That is the case if this member is the only voter, but the witness says that the other node won the tie-break.
         If the witness is unreachable, return False, so that the survivor of a failure can restart.
         """
         kind = light_witness_kind(self._context.quorum_spec)
@@ -191,7 +191,7 @@ class LightWitnessTask:
         return CHECK_INTERVAL_S if settled and is_reported else FAST_POLL_INTERVAL_S
 
     async def _act(self, pair: MemberPair, now: float) -> bool:
-        """Execute the next tie-breaking step. Return True if nothing was left to do and etcd has a leader."""
+        """Execute the next step of the two-node tie-break. Return True if none was needed and etcd has a leader."""
         access, state_file = self._access, self._access.state_file
         if pair.has_leader and not self._context.cache_updated_at:
             return False  # the desired record depends on the store, which has not been read yet
@@ -235,7 +235,7 @@ class LightWitnessTask:
         return pair.has_leader and step is None
 
     async def start_temporary_member(self, other: NodeSpec) -> None:
-        """Start a temporary etcd member in place of the lost peer's, and log the outcome."""
+        """Start a temporary etcd member that stands in for the lost node `other`, so that etcd regains quorum."""
         problem = await self._temporary_member.start(other)
         if problem:
             self._set_reason(f"a temporary member for {with_node_prefix(other.name)} cannot be started: {problem}")

@@ -87,8 +87,8 @@ class LightWitnessClient:
     async def swap(self, holder: int, *, alone: bool) -> None:
         """Compare-and-swap the tie-breaker record, to set `holder` as the node that may continue alone.
 
-        If `alone` is True and the swap succeeds, the new record is also stored in `won_record`. Raises WitnessLost if
-        the witness does not respond; the outcome is then unknown, and `in_doubt` is True.
+        `alone` marks a claim to win the tie-break; if the claim succeeds, `won_record` is set. Raises WitnessLost if
+        the witness does not respond. The outcome is then unknown, and `in_doubt` is True.
         """
         assert self._witness is not None
         node, previous, doubted = self._context.node, self.record, self.in_doubt
@@ -125,7 +125,7 @@ class LightWitnessClient:
         )
 
     def why_not_closed(self) -> str:
-        """Return why the tie-breaker witness could still let one node continue alone, or "" if it cannot.
+        """Return "" if the witness record lets no node continue alone. Otherwise return the obstacle.
 
         Some etcd membership changes must wait until this method returns "".
         """

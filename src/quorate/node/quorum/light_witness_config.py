@@ -17,7 +17,7 @@ WITNESS_CHECK_TIMEOUT_S = 10.0
 async def open_witness(
     file_paths: FilePaths, kind: LightWitnessKind, path: str, cluster: str, timeout_s: float
 ) -> LightWitness:
-    """Return the light witness of this cluster on a share or in an object store. May raise Refused."""
+    """Open this cluster's tie-breaker record on a file share or in an object store. May raise Refused."""
     await in_thread(importlib.import_module, "quorate.adapters.quorum_storage.light_witnesses")
     from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
 
@@ -37,7 +37,7 @@ def light_witness_kind(spec: QuorumSpec) -> LightWitnessKind | None:
 async def light_witness_problems(
     file_paths: FilePaths, kind: LightWitnessKind, path: str, cluster: str
 ) -> tuple[Problem, ...]:
-    """Validate a file share or object store for use as this cluster's light witness. Return all problems."""
+    """Check that a file share or object store can serve as this cluster's witness. Return all problems found."""
     try:
         witness = await open_witness(file_paths, kind, path, cluster, WITNESS_CHECK_TIMEOUT_S)
         found = await witness.check()

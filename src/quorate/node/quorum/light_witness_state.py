@@ -63,9 +63,9 @@ class LightWitnessStateFile:
             await self._write(replace(self.state, seen=generation))
 
     async def record_swap(self, *, alone: bool) -> None:
-        """Persist whether this node may have won the right to continue without its peer.
+        """Persist whether the witness may currently allow this node to run without its peer.
 
-        Save True before writing the claim to the witness. Save False only after the witness has revoked the claim.
+        Save True before requesting that permission. Save False only after the witness no longer grants it.
         """
         if alone != self.state.alone:
             await self._write(replace(self.state, alone=alone))

@@ -1,7 +1,7 @@
 """Query and change the etcd membership of a two-node cluster with a file or object-store witness (decision 0035).
 
-The member list is read from etcd's peer port, because a starting member opens its client port only once it has a
-leader. This module saves the local member's ID in a file, to find the local member in that list.
+This module reads the member list from etcd's peer port, because the client port stays closed until etcd has a leader.
+The local member's ID is saved in a file, so that the member can be found in the list.
 """
 
 from __future__ import annotations
@@ -135,7 +135,7 @@ class MemberPairManager:
     def is_confirmed(self, pair: MemberPair) -> bool:
         """Return True if both etcd members are known to be in sync, and no membership change is pending.
 
-        That is known once the barrier of `write_barrier` is committed and the local member has applied it.
+        The evidence is a write by `write_barrier` that both members have committed and the local one has applied.
         """
         needed = self._written_with_both
         if needed is None or pair.voters != "both" or self._context.view.authority.pending_voters:

@@ -103,7 +103,7 @@ class QuorumResourceTask:
     """Controls this node's quorum storage process, and reports its status to the cluster."""
 
     def __init__(self, context: NodeContext, holder_changed: Callable[[], None]) -> None:
-        """`holder_changed` is called when the owner of the quorum storage changes."""
+        """Set up the task. The callback `holder_changed` runs when another node takes over the quorum storage."""
         self._context = context
         self._holder_changed = holder_changed
         self.connection = QuorumStorageConnection(context.file_paths.quorum_socket, self._wake)
@@ -167,9 +167,9 @@ class QuorumResourceTask:
             log.warning("quorum resource", detail="no other node has taken the quorum storage over in time")
 
     async def reload_cas(self, timeout_s: float) -> None:
-        """Restart the quorum storage's etcd member if it runs here, because etcd reads its CAs only at startup.
+        """Make the etcd member on the quorum disk or directory reload its CA certificates, by restarting it.
 
-        This node keeps control of the storage. Wait up to `timeout_s` until the new member follows a leader.
+        Wait up to `timeout_s` until the member has a leader again. Nothing restarts if the member runs on another node.
         """
         self._cached_ca_digest = ""
         self._update_order()

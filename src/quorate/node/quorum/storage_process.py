@@ -322,7 +322,7 @@ class QuorumStorageProcess:
     def _data_in_doubt(self, storage_control: QuorumStorageController, order: StorageOrder) -> bool:
         """Return True if it is time to check that the quorum storage has the etcd member's data.
 
-        The check runs only while the member is stopped, so that hung storage never delays stopping it.
+        No check is due while the member runs, because a check on hung storage could delay the member's stop.
         """
         if self._control is None or storage_control.member_running or not order.member:
             return False

@@ -1,4 +1,4 @@
-"""The Unix socket on which the quorum storage process receives its desired state and reports its status."""
+"""The Unix socket between the daemon and the helper process that manages the quorum disk or directory."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from quorate.wire.quorum_channel import StorageOrder, StorageProcessStatus
 
 
 class QuorumStorageServer:
-    """The quorum storage process's socket server. Calls `on_order` when the daemon sends a desired state."""
+    """The socket server of the quorum disk's helper process. Calls `on_order` for each new desired state."""
 
     def __init__(self, path: Path, on_order: Callable[[], None]) -> None:
         self.order: StorageOrder | None = None
@@ -25,9 +25,9 @@ class QuorumStorageServer:
         self._server: asyncio.Server | None = None
 
     async def start(self) -> None:
-        """Open the socket for root only.
+        """Listen on the Unix socket, which only root can open.
 
-        An old socket is removed first. No process uses it, because the sentinel runs only one storage process.
+        Any existing socket file is removed first. That is safe, because a node runs only one such server.
         """
         self._path.unlink(missing_ok=True)
         before = os.umask(0o177)

@@ -26,7 +26,7 @@ MAX_MISSED_WITNESS_PROBES: Final = 2
 
 
 class WitnessHostMonitor:
-    """Polls the witness host. `storage_status` is None until the first request."""
+    """Polls the witness host, and keeps the latest result in `storage_status`."""
 
     def __init__(self, file_paths: FilePaths) -> None:
         self.storage_status: StorageProcessStatus | None = None

@@ -51,7 +51,7 @@ class AgentStopper:
         return not self.children.running() and boot_time_s() >= self._next_at
 
     def begin(self, resources: Iterable[str]) -> None:
-        """Spawn a helper that runs OCF `stop` for each resource. The caller must have killed their processes."""
+        """Spawn a helper that runs OCF `stop` for each resource. Kill the resources' processes first."""
         paths, left = self._paths, [resource for resource in resources if resource not in self._stopped]
         self._stopping, self._next_at = frozenset(left), boot_time_s() + MIN_BACKOFF_S
         argv = (
@@ -78,7 +78,7 @@ class AgentStopper:
     def forget(self, *, has_hosts: bool) -> None:
         """Forget which OCF resources were stopped, because they may now be started again.
 
-        `has_hosts` is True if the processes that monitor these resources (the resource hosts) are still alive.
+        Pass `has_hosts=False` if the resource host processes have exited. Their successors then skip a second `stop`.
         """
         self.children.stop(PROCESS_NAME, signal.SIGKILL)
         for resource in () if has_hosts else self._stopped:

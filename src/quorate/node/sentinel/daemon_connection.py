@@ -59,9 +59,9 @@ class DaemonConnection:
 
     @property
     def descriptor(self) -> int | None:
-        """The socket's file descriptor to pass on when the sentinel re-executes, or -1 if disconnected.
+        """The connection's file descriptor, to be kept across a re-exec of this process; -1 if disconnected.
 
-        None while a message is partly sent or received, because the socket cannot be passed on then.
+        None means that a re-exec must wait, because a message is only partly sent or received.
         """
         if self._connection is None:
             return -1
@@ -111,7 +111,7 @@ class DaemonConnection:
             self._on_message(message)
 
     def send(self, message: channel.ToDaemon) -> None:
-        """Send a message to the daemon. While the daemon is not reading, queue only the latest of each type."""
+        """Send a message to the daemon. If the socket is full, queue only the newest message of each type."""
         if self._connection is None:
             return
         previous = self._waiting.get(type(message))

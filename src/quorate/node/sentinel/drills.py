@@ -27,7 +27,7 @@ class DrillRunner:
     """Executes drills on this node and cleans up after them."""
 
     def __init__(self, handles: HandleRegistry) -> None:
-        """Remove any packet filter that a previous sentinel left during a drill."""
+        """Remove any nftables rules left over from an interrupted network isolation drill."""
         self._handles = handles
         self._ends_at = 0.0
         self._remove_filter()

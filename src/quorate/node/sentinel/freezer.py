@@ -91,9 +91,8 @@ class Freezer:
     def suspend(self, order: FreezeGroups, *, block_addresses: Callable[[], bool]) -> None:
         """Freeze the groups listed in `order`, and start killing all others.
 
-        If this takes until after `order.by`, the kernel kills the calling process. The callback `block_addresses`
-        blocks all virtual IPs with nftables and returns True on success. It can take 50 ms, so it runs after the
-        freeze.
+        If this method misses the deadline `order.by`, the kernel kills this process. The callback `block_addresses`
+        blocks all virtual IPs with nftables, and returns True on success.
         """
         self._frozen_groups = {group: self._resources_of.get(group, ()) for group in order.groups}
         with syscalls.kill_deadline(order.by):
@@ -128,7 +127,7 @@ class Freezer:
         self._is_settled = False
 
     def check(self, now: float) -> None:
-        """Call `on_settled` once every resource is frozen or killed. Later calls verify that none is running."""
+        """Poll the freeze, and call `on_settled` once all resources are frozen or killed. Detect later thaws."""
         if not self.is_frozen or now < self._check_at:
             return
         self._check_at = now + (
@@ -165,7 +164,7 @@ class Freezer:
         self._frozen_groups = {group: own for group, own in self._frozen_groups.items() if resources.isdisjoint(own)}
 
     def _freeze(self, held: Handle, inside: set[int]) -> bool:
-        """Make sure that a resource's process, cgroup or unit is frozen. Return False if it must be killed."""
+        """Freeze `held`, a resource's process, cgroup or unit. Return False if it must be killed instead."""
         match held:
             case AddressHandle():
                 return True

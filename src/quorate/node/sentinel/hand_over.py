@@ -79,7 +79,7 @@ class HandOverState:
 
 
 def remap_descriptors(state: HandOverState, numbers: Mapping[int, int], request: str, stand_in: int) -> HandOverState:
-    """Return a copy of `state` with each file descriptor mapped through `numbers`. Drop unmapped descriptors."""
+    """Return a copy of `state` whose file descriptors are renumbered by `numbers`. Drop those not in `numbers`."""
     return replace(
         state,
         heartbeat_sockets=tuple(

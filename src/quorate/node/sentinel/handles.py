@@ -52,9 +52,9 @@ class HandleRegistry:
     """A file-backed registry of the processes, addresses, units and mounts ("handles") that resources use."""
 
     def __init__(self, path: Path, boot_id: str, agents: AgentStopper | None = None) -> None:
-        """Load the registry file that a previous run of this node left. Ignore its entries after a reboot.
+        """Load the registry file from this node's previous run. Ignore its entries if the machine has since rebooted.
 
-        `agents` runs the `stop` action of OCF agents. If it is None, only a reboot undoes what an agent has changed.
+        `agents` runs the `stop` action of OCF agents. Without it, OCF resources can be stopped only by a reboot.
         """
         self._path = path
         self._boot_id = boot_id
@@ -119,7 +119,7 @@ class HandleRegistry:
             self._try_write()
 
     def rename_host(self, host: str, new_name: str) -> None:
-        """Reassign all registry entries of the resource worker process `host` to the name `new_name`."""
+        """Update the registry after the process `host`, which runs resources, has been renamed to `new_name`."""
         self.held = {handle: new_name if owner == host else owner for handle, owner in self.held.items()}
         self._try_write()
 
@@ -137,7 +137,7 @@ class HandleRegistry:
             self._agents.forget(has_hosts=has_hosts)
 
     def terminate(self, handle: Handle) -> int:
-        """Like `terminate_handle`, but for a resource of an OCF agent, run the agent's `stop` action."""
+        """Start terminating a resource's OS object, as `terminate_handle` does. Stop OCF resources by their agent."""
         if not isinstance(handle, OtherHandle) or self._agents is None:
             return terminate_handle(handle)
         if self._agents.has_stopped(handle.resource):
@@ -153,7 +153,7 @@ class HandleRegistry:
         return kernel.create_timerfd(AGENT_STOP_POLL_INTERVAL_S)
 
     def _try_write(self) -> None:
-        """Save the registry. Only log a failure, because an exception would stop the node."""
+        """Save the registry file. If that fails, log the error instead of raising, which would stop the node."""
         try:
             self._write()
         except OSError as problem:
@@ -171,7 +171,7 @@ class HandleRegistry:
 
 
 def _still_runs(handle: Handle) -> bool:
-    """Kill the process or cgroup `handle`. Return True if it has not exited yet."""
+    """Kill the process or cgroup that `handle` identifies. Return True if it is still running."""
     descriptor = terminate_handle(handle) if isinstance(handle, ProcessHandle | CgroupHandle) else -1
     if descriptor >= 0:
         os.close(descriptor)
@@ -229,7 +229,7 @@ def terminate_handle(handle: Handle) -> int:
 
 
 def _terminate_unit(handle: UnitHandle) -> int:
-    """Kill a systemd unit, or spawn a helper for a clean stop if a file lists units to stop cleanly."""
+    """Kill a systemd unit, or stop it in a helper process if it needs a clean stop. Return an fd to wait on, or -1."""
     try:
         stop_list = stop_list_path(handle.unit).open("rb")
     except FileNotFoundError:
@@ -271,7 +271,7 @@ def _kill_process(handle: ProcessHandle) -> int:
 
 
 def close_and_reap(descriptor: int) -> None:
-    """Close a descriptor from `terminate_handle` that has become readable, and reap its process if it is a child."""
+    """Close a file descriptor that `terminate_handle` returned. If it is a child's pidfd, reap that child."""
     with contextlib.suppress(OSError):  # most descriptors do not belong to children of the sentinel
         os.waitid(os.P_PIDFD, descriptor, os.WEXITED | os.WNOHANG)
     os.close(descriptor)

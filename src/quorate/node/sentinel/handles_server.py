@@ -38,8 +38,8 @@ class OrphanCleanupError(Exception):
 class HandlesServer:
     """Registers the processes and addresses of one node's resources, and terminates them.
 
-    `may_register` returns True if resources may start something now. `on_all_ended` is called when `terminate_all` has
-    finished. `host_of` maps a PID to the name of a resource host (a process that runs resources), or to "".
+    `may_register` returns True while resources may add processes or addresses. `on_all_ended` is called when
+    `terminate_all` has finished. `host_of` returns the name of the resource host process with a given PID, or "".
     """
 
     def __init__(
@@ -60,7 +60,7 @@ class HandlesServer:
         self._terminating: set[Handle] = set()
 
     def listen(self, path: Path, previous: Iterable[int] = ()) -> None:
-        """Listen on the Unix socket at `path`. `previous` are descriptors of connections inherited over a re-exec."""
+        """Listen on the Unix socket at `path`, and resume the `previous` connections after a re-exec."""
         for descriptor in previous:
             self._accept(socket.socket(fileno=descriptor))
         listen(path, self._selector, self._accept)
@@ -170,8 +170,8 @@ class HandlesServer:
     def terminate_all(self, incarnation: str, children: ChildProcessTable) -> None:
         """Terminate all processes and addresses of resources. Call `on_all_ended` only when all are gone.
 
-        Raises OSError if one cannot be terminated. This process then exits, the kernel kills its children, and its
-        successor terminates the rest from the registry file.
+        Raises OSError if a termination fails. The calling process then exits, and the kernel kills its children. After
+        its restart, the process terminates whatever is still registered on disk.
         """
         descriptors = self._terminate_held()
         for name, child in children.table.items():
@@ -213,7 +213,7 @@ class HandlesServer:
         self._on_all_ended(incarnation)
 
     def is_clear_of(self, host: str) -> bool:
-        """Return True if the dead worker process `host` has left no process or IP address. Clean up any leftovers."""
+        """Clean up after the dead resource host `host`. Return True once its processes and IPs are gone."""
         self.on_host_exit(host)
         left = (held for held, owner in self.handles.held.items() if owner == host)
         return all(isinstance(held, OtherHandle) and not self.is_terminating for held in left)

@@ -68,7 +68,7 @@ class HangDetector:
         return self._since + self._timeout_s + self._waited_s
 
     def detect_hang(self, now: float) -> float | None:
-        """If the daemon hangs, return the seconds since its last progress, once per hang. Otherwise return None."""
+        """Return the seconds since the daemon's last progress if a new hang is detected. Otherwise return None."""
         if self._timeout_s is None or now - self._since < self._timeout_s + self._waited_s:
             return None
         self.stop_watching()

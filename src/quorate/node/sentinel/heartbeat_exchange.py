@@ -46,8 +46,8 @@ class HeartbeatExchange:
     ) -> Frame:
         """Build the datagram that carries a heartbeat to a node over a network.
 
-        To piggyback an acknowledgement, pass the send time of the peer's heartbeat as `acknowledged_at`; otherwise pass
-        0.0. The acknowledgement is left out unless the datagram's header echoes the same send time.
+        The datagram can also acknowledge the peer's latest heartbeat on this network. For that, pass that heartbeat's
+        send time as `acknowledged_at`. Pass 0.0 to acknowledge nothing.
         """
         envelope = self.sessions.envelope_for(node, network, now)
         acknowledges = 0.0 < acknowledged_at == envelope.echo_sent_at
@@ -139,5 +139,5 @@ class HeartbeatExchange:
         return self.sessions.accept_acknowledgement(frame.envelope, acknowledgement.sender.node, network)
 
     def large_packet_networks(self, node: int, alive: tuple[str, ...]) -> tuple[str, ...]:
-        """Return the networks in `alive` on which MTU-sized packets to `node` are not being lost."""
+        """Return those of the `alive` networks that also deliver MTU-sized packets to `node`."""
         return tuple(network for network in alive if not self.paths.loses_large_packets(node, network))

@@ -138,10 +138,9 @@ class HeartbeatSockets:
         return next((own for own in here if any(_in_subnet(peer, own, here[own]) for peer in peers)), "")
 
     def peers(self) -> dict[int, tuple[str, ...]]:
-        """Map each other node to the local networks over which it is reachable.
+        """Map each other node to the networks on which this node can send heartbeats to it.
 
-        These are the networks that both nodes share. If they share none, the networks with a route to the peer are
-        used.
+        Shared networks are used if there are any, and routed networks otherwise.
         """
         return {node: tuple(addresses) for node, addresses in self._peers.items()}
 
@@ -241,7 +240,7 @@ class HeartbeatSockets:
         return None
 
     def _remember_sender(self, network: str, frame: frames.Frame, source: str) -> None:
-        """Remember a peer's source address if it is not the configured one, so that replies go to both."""
+        """Remember a peer's source address if it differs from the configured one. Replies then go to both."""
         node = frame.message.sender.node
         if source != self._peers.get(node, {}).get(network):
             self._unrecorded_senders[node, network] = frame.envelope.session, source
@@ -290,7 +289,7 @@ def _in_subnet(peer: str, address: str, own: LocalAddress) -> bool:
 
 
 def _device(own: LocalAddress | None, address: str) -> tuple[str, int]:
-    """Return the interface to bind a socket for `address` to ("" for none), and the size of its MTU probes."""
+    """Return the interface and the MTU probe size for a socket at `address`. "" means any interface."""
     headers = _IPV6_HEADERS if ":" in address else _IPV4_HEADERS
     link = own.link if own is not None else None
     if link is None or not link.mtu:

@@ -209,7 +209,7 @@ class SentinelLoop:
         return working, self.exchange.large_packet_networks(node, working)
 
     def set_member_log(self, log: RaftLogPosition | None, now: float, *, in_use: bool, led: bool) -> None:
-        """Set the Raft log position to announce in heartbeats. Send them now if the etcd member's state changed."""
+        """Set the etcd member's log position and state for heartbeats. Announce a changed state immediately."""
         new = (log is None) != (self.log is None) or (in_use, led) != (self.log_in_use, self.log_led)
         self.log, self.log_in_use, self.log_led = log, in_use, led
         if new:
@@ -272,7 +272,7 @@ class SentinelLoop:
             self._report(now)
 
     def _throttle_heartbeats(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
-        """Pause heartbeats to a healthy peer. The pause grows with the cluster size, which limits the traffic."""
+        """Briefly pause the heartbeats to a healthy peer, to limit traffic. Larger clusters pause for longer."""
         node, paths = heartbeat.sender.node, self.exchange.paths
         if self.resting.record_heartbeat(heartbeat, network, self.peers[node], now) and paths.carry_large_packets(node):
             intervals = len(self.peers) + (2 if node < self.node else 0)  # only one of the two has to initiate
@@ -292,8 +292,8 @@ class SentinelLoop:
     def set_timings(self, timings: Timings, now: float, paces: PeerTimings | None = None) -> None:
         """Change the heartbeat interval and timeout. The lease duration is not affected.
 
-        Nodes learn of a change at different times. To avoid false failure detection, this node uses the shorter
-        interval and the longer timeout for `TIMINGS_CHANGE_DELAY_S`, and only then the new values.
+        Nodes learn of a change at different times, which could cause false failure detection. So for
+        `TIMINGS_CHANGE_DELAY_S`, this node uses the safer of each old and new value.
         """
         wanted = (timings, paces or PeerTimings(timings.pace))
         if wanted == self._wanted_timings:
@@ -423,7 +423,7 @@ class SentinelLoop:
         self._send_to([node for node in nodes if not (due_only and node in self.resting)], now, is_regular=due_only)
 
     def _health_indicators(self, now: float) -> set[object]:
-        """Return the peers and networks that work now, and the lease phase. A shrinking set indicates a fault."""
+        """Return a set of the working peers, working networks and lease phase. Losing an item means a fault."""
         coordinator = self.lease.order.coordinator
         newest = self._newest.get(coordinator)
         _, whole_networks = self.networks_to(coordinator, now)
@@ -500,7 +500,7 @@ class SentinelLoop:
         )
 
     def report_now(self, now: float) -> None:
-        """Queue a status report for a newly connected daemon, with the last desired state that any daemon sent."""
+        """Queue a status report for a newly connected daemon. Include the previous daemon's last instructions."""
         self._report(now, with_order=True)
 
 

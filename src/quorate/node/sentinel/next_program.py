@@ -39,8 +39,9 @@ HAND_OVER_DONE_MESSAGE: Final = b"done"
 class SentinelReexec:
     """Re-executes the sentinel (the node's supervisor process) with a new release when the daemon requests it.
 
-    `options` are the settings of node.toml. `state()` returns the sentinel's state, or None if it cannot be saved now.
-    `respond` replies to the daemon. `stand_in()` runs in the forked child that does the sentinel's work meanwhile.
+    `options` holds the settings of node.toml. The callback `state` returns the state to keep, or None if it is too
+    early. `respond` replies to the daemon. `stand_in` runs in a forked child, which supervises the node during the
+    exec.
     """
 
     def __init__(
@@ -94,7 +95,7 @@ class SentinelReexec:
             )
 
     def _execute(self, pending: channel.ReexecSentinel) -> socket.socket | None:
-        """Fork, then exec in the parent. In the child, return a socket to the parent. Return None on failure."""
+        """Fork, and exec the new release in the parent. Return a socket to the parent in the child; None on error."""
         log(f"the sentinel replaces its program by {pending.python}")
         own, of_next = socket.socketpair()
         was_executed, executes = os.pipe()  # exec closes the write end, which tells the stand-in to start
@@ -131,9 +132,9 @@ class SentinelReexec:
         return None
 
     def _hand_over(self, request: str, next_program: socket.socket) -> None:
-        """Send the sentinel's state and sockets to the re-executed process, and exit.
+        """Send the supervisor's state and sockets from this temporary fork to the re-executed parent, then exit.
 
-        If the state cannot be handed over yet, return; the event loop calls this again.
+        If the state is not ready yet, do nothing. The event loop will call this method again.
         """
         state = self._state()
         if state is None:
@@ -161,9 +162,9 @@ def read_state(file_paths: FilePaths) -> HandOverState:
 
 
 def take_over(file_paths: FilePaths, descriptor: int) -> HandOverState:
-    """After a re-exec, receive the state and sockets from the fork that acted as the sentinel meanwhile.
+    """Resume supervising the node after a re-exec: receive the state and sockets from the temporary fork.
 
-    From then on, this process is the sentinel. Raises OSError and `InvalidHandOverState`.
+    The fork supervised the node while this process was starting. May raise OSError or `InvalidHandOverState`.
     """
     with socket.socket(fileno=descriptor) as stand_in:
         stand_in.sendall(READY_MESSAGE)

@@ -68,9 +68,9 @@ class NodeCgroups:
 
 
 def create_node_cgroups() -> NodeCgroups:
-    """Create this node's cgroups, and move the sentinel into the one with the highest weight.
+    """Create this node's cgroups, and move the calling process into the one with the highest CPU weight.
 
-    The sentinel must be alone in its current cgroup. After a re-exec, the existing cgroups are reused. Raises
+    The caller must be the only process in its current cgroup. After a re-exec, the existing cgroups are reused. Raises
     CgroupsUnavailable.
     """
     if not (name := cgroup_of()):

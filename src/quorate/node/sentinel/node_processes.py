@@ -49,8 +49,8 @@ HANG_LOG_PREFIX: Final = "the daemon has not responded"
 class ProcessSupervisor:
     """Starts, monitors, replaces and stops the processes of a node.
 
-    `options` are the settings of node.toml. `guard` is the name of the nftables tables that block virtual IPs, or "".
-    `send` sends a message to the daemon.
+    `options` holds the settings of node.toml. The callback `send` sends a message to the daemon. `guard` names the
+    nftables tables that block virtual IPs when the lease expires, or is "" if there are none.
     """
 
     def __init__(
@@ -86,7 +86,7 @@ class ProcessSupervisor:
     # ---------------------------------------------------------------- start and stop
 
     def create_cgroups(self) -> Path | None:
-        """Create this node's cgroups. Return the one that can be frozen, or None."""
+        """Create this node's cgroups. Return the cgroup for resources, or None if freezing it is not supported."""
         try:
             groups = self.children.groups = create_node_cgroups()
         except CgroupsUnavailable as why:
@@ -159,7 +159,7 @@ class ProcessSupervisor:
     # ---------------------------------------------------------------- upgrades
 
     def become_stand_in(self) -> None:
-        """Stop reaping and restarting child processes. Call this in the temporary fork made for a re-exec."""
+        """Stop reaping and restarting child processes. For the fork that supervises the node during an upgrade."""
         self.is_stand_in = True
         for child in self.children.table.values():
             if child.pidfd >= 0:
@@ -174,7 +174,7 @@ class ProcessSupervisor:
     def replace_daemon(self, now: float) -> None:
         """Start the daemon of the new release. The previous daemon keeps working until the new one has connected.
 
-        Until then, the new daemon runs at normal priority, so that its startup does not take CPU time from resources.
+        The new daemon starts without raised priority, so that its startup does not take CPU time from resources.
         """
         if DAEMON_PROCESS_NAME in self.children.running():
             self.children.rename(DAEMON_PROCESS_NAME, OLD_DAEMON_PROCESS_NAME, DAEMON_ARGV).replaced = True
@@ -190,7 +190,7 @@ class ProcessSupervisor:
         self.report()
 
     def _replace_hosts(self, now: float) -> None:
-        """Start a resource host (a process that runs resources) of the new release, and rename the old hosts.
+        """After an upgrade, start a new resource host, the process that runs resources. Rename the old ones.
 
         The old hosts keep running their resources. The daemon stops an old host once its last resource has stopped.
         """
@@ -228,10 +228,10 @@ class ProcessSupervisor:
         self.report()
 
     def _may_start(self, name: str) -> bool:
-        """Return True if the process `name` may start now.
+        """Return True if the child process `name` may start now.
 
-        A resource host (a process that runs resources) may restart only once its old programs and IP addresses are
-        gone. The daemon relies on this when it treats a dead host's resources as stopped.
+        A process that runs resources may restart only after its predecessor's programs and IP addresses are gone. The
+        daemon relies on this to treat the predecessor's resources as stopped.
         """
         if self.is_stand_in:
             return False

@@ -1,6 +1,6 @@
 """Drop the privileges that a node's child process does not need, between fork and exec (decision 0152).
 
-If the kernel refuses, as in some containers, the child logs that and runs anyway. Only the web console fails instead.
+If the kernel refuses, as in some containers, the web console fails to start. Other children log a warning and run.
 
 etcd also gets its own, nearly empty mount namespace, so that it never blocks the unmount of a resource's file system.
 Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
@@ -69,7 +69,7 @@ class PrivilegeDropper:
             log(f"process {child.name} has more rights than it needs: {'; '.join(refused)}")
 
     def _confine_console(self) -> None:
-        """Limit the web console's memory and drop root. Raises OSError on failure, so it never runs unconfined."""
+        """Limit the web console's memory and drop root. Raises OSError rather than run the console unconfined."""
         user_id, group_id = console_uid_and_gid()
         limit = min(
             one for one in (CONSOLE_MEMORY_LIMIT_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0
@@ -91,9 +91,9 @@ class PrivilegeDropper:
             os.setresuid(user_id, user_id, user_id)
 
     def _enter_sandbox(self, readable: Iterable[Path], data: Path, needed: Iterable[Path]) -> None:
-        """Enter a mount namespace that shows only programs, the `readable` directories, and `data`.
+        """Enter a mount namespace that contains only system paths, the `readable` directories, and `data`.
 
-        Raises OSError if the kernel refuses. The process then sees the same files as before.
+        Raises OSError, and stays in the old namespace, if the kernel refuses or a path in `needed` is not visible.
         """
         previous = os.open("/proc/self/ns/mnt", os.O_RDONLY | os.O_CLOEXEC)
         syscalls.unshare(syscalls.CLONE_NEWNS)

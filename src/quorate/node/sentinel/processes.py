@@ -107,7 +107,7 @@ class ChildProcessTable:
         may_start: Callable[[str], bool] = lambda _: True,
         confine: Callable[[ChildProcess], None] = lambda _: None,
     ) -> None:
-        """`may_start(name)` can postpone a start by returning False. `confine` runs between fork and exec."""
+        """Create an empty table. `may_start(name)` returns False to delay a start. `confine` runs before exec."""
         self._log = directory
         self._on_started = on_started
         self._on_exit = on_exit
@@ -120,7 +120,7 @@ class ChildProcessTable:
         self._hanging_since: dict[tuple[str, int], float] = {}
 
     def keep_running(self, name: str, argv: tuple[str, ...], now: float, *, essential: bool = False) -> None:
-        """Keep a process with this name running. Idempotent."""
+        """Start `argv` as the child process `name` unless it already runs, and restart it whenever it exits."""
         child = self.table.get(name)
         if child is not None and child.argv == argv and not child.stopping:
             return
@@ -175,14 +175,14 @@ class ChildProcessTable:
             join_cgroup(self.groups.node, child.pid)
 
     def stop(self, name: str, number: int = signal.SIGTERM) -> None:
-        """Send a signal to stop the process, and do not restart it."""
+        """Send the signal `number` to the child process `name`, and do not restart the process when it exits."""
         child = self.table.get(name)
         if child is not None:
             child.stopping, child.start_at = True, None
             self.kill(name, number)
 
     def kill(self, name: str, number: int = signal.SIGKILL) -> None:
-        """Send a signal to the process. If it exits, it is restarted, unless `stop` was called for it."""
+        """Send the signal `number` to the child process `name`. Unlike `stop`, this does not prevent a restart."""
         child = self.table.get(name)
         if child is not None and child.pidfd >= 0:
             try:

@@ -85,9 +85,9 @@ class Sentinel:
     def __init__(
         self, file_paths: FilePaths, options: dict[str, object], lock: int, previous: HandOverState | None = None
     ) -> None:
-        """`lock` is the lock file's descriptor. `previous` is the state from before a re-exec, or None.
+        """Set up the sentinel. `lock` is the file descriptor of its lock file.
 
-        On a fresh start (`previous` is None), first terminate all resources that the node's last run has left.
+        `previous` is the state saved before a re-exec. If it is None, terminate any resources left from an earlier run.
         """
         self.file_paths = file_paths
         self.done = False
@@ -228,7 +228,7 @@ class Sentinel:
         log("the sentinel has replaced its program; no lease has expired")
 
     def _state(self) -> HandOverState | None:
-        """Return the state to pass on in a re-exec, or None while an operation in progress prevents that."""
+        """Return the state that the sentinel must keep across a re-exec, or None if it cannot re-exec right now."""
         loop, daemon, hosts = (
             self.loop.state(),
             self._daemon_connection.descriptor,
@@ -444,9 +444,10 @@ class Sentinel:
     # ---------------------------------------------------------------- lease expiry
 
     def _limit_suspension(self) -> None:
-        """Decide whether groups are frozen or killed when the lease expires.
+        """Decide whether the groups' processes are frozen or killed when the node's lease expires.
 
-        The temporary fork made for a re-exec always kills them: if that fork died, frozen groups would be left behind.
+        During a re-exec, a temporary fork guards the lease. It always kills, because its crash would leave groups
+        frozen.
         """
         known = self._settings.get(SuspendLimits)
         if (
@@ -538,9 +539,9 @@ def _read_options(file_paths: FilePaths) -> dict[str, object]:
 
 
 def main() -> int:
-    """Run the sentinel in the foreground until the node is stopped. Return the exit status.
+    """Run the sentinel, the node's supervisor process, until the node is stopped. Return the exit status.
 
-    With `--continue`, resume after a re-exec. With `--try`, only test that resuming would work.
+    `--continue` restores the state that the sentinel saved before a re-exec. `--try` is a dry run of `--continue`.
     """
     file_paths = FilePaths.from_environment()
     if DRY_RUN_OPTION in sys.argv:

@@ -1,7 +1,7 @@
 """Arm the watchdog when the node joins the cluster, feed it while the node is safe, and disarm it on shutdown.
 
-The node is safe if its lease is valid, or if all its resources are frozen or terminated. Otherwise the watchdog resets
-the machine, as it does if the sentinel (the node's supervisor process) hangs. See design §4, rule 7, and decision 0066.
+The node is safe if its lease is valid, or if all its resources are frozen or terminated. The watchdog resets the
+machine if the node is unsafe, or if its supervisor process, the sentinel, hangs (design §4, rule 7; decision 0066).
 
 Arming only after the join prevents a reboot loop, because the cluster does not admit a node that keeps being reset.
 
@@ -38,9 +38,9 @@ class WatchdogFeeder:
         self._fed_at = 0.0
 
     def take_over(self) -> None:
-        """Disarm the watchdog if the node's previous run left it armed.
+        """Disarm the watchdog if a previous supervisor process of this node left it armed.
 
-        Call this only after that run's resources are terminated. If the machine has rebooted since, only log a message.
+        Call this only after all leftover resources are terminated. After a reboot, only log that it had been armed.
         """
         try:
             left = json.loads(self._marker.read_text())

@@ -1,1 +1,1 @@
-"""Contains the pre-upgrade check `trial_start`. Do not rename this package: other releases run the check by name."""
+"""Contains `trial_start`, the pre-upgrade check. Other releases run it by module path, so keep this package's name."""

@@ -112,7 +112,7 @@ async def force_quorum(
 
 
 def _prepare_start(file_paths: FilePaths, plan: ForceQuorumPlan, view: ClusterView) -> None:
-    """Make the daemon connect only to the local etcd member on its next start: a lost voter could serve stale data."""
+    """Save the new membership on disk, so that the daemon never reads stale data from a lost etcd voter."""
     data_dir = file_paths.store / member_name(plan.local_node.node)
     for stale_file in (
         member_block_marker_path(data_dir),
@@ -229,7 +229,7 @@ async def _run_members(
 async def _run_new_member(
     file_paths: FilePaths, plan: ForceQuorumPlan, directory: Path, etcd: str
 ) -> AsyncIterator[_MemberProcesses]:
-    """Run a new one-member etcd cluster on a copy of `plan.seed`. On success, keep the copy as the local data."""
+    """Run a new one-member etcd cluster on a copy of the data file `plan.seed`. Keep the copy on success."""
     assert plan.seed is not None
     own, data_dir = plan.local_node, file_paths.store / member_name(plan.local_node.node)
     draft = data_dir.with_name(f"{data_dir.name}.forcing")

@@ -43,7 +43,7 @@ class ForceQuorumPlan(LocalValue):
 
     @property
     def replaced_nodes(self) -> tuple[NodeSpec, ...]:
-        """The lost nodes that temporary etcd members impersonate, so that the local member can reach a majority."""
+        """The lost nodes for which temporary etcd members are started, to give this node's etcd member a majority."""
         voters = 1 + len(self.lost) + int(self.quorum_lost)
         return self.lost[: majority_size(voters) - 1]
 
@@ -102,7 +102,7 @@ def build_force_quorum_plan(file_paths: FilePaths, without: tuple[str, ...]) -> 
 
 
 def _find_seed_directory(data: Path, own: NodeSpec) -> Path | None:
-    """Return the old data directory from which to build a new etcd member, or None if no new member is needed."""
+    """Return the etcd data directory from which to rebuild this node's member, or None if no rebuild is needed."""
     if own.votes or not own.weight:
         return data if has_mismatched_wal(data) else None
     directories = [*archived_etcd_data_dirs(data), *(() if learner_marker_path(data).exists() else (data,))]

@@ -1,7 +1,7 @@
 """Atomically install the files that make a machine a node.
 
-All files are first written and fsynced in a staging directory inside the state directory, and then moved into place.
-The next attempt removes what an interrupted one has left. Files that existed before are never removed.
+All files are first written and fsynced in a staging directory, and then moved into place. If an installation is
+interrupted, the next one removes the leftovers. Files that existed before the installation are never removed.
 """
 
 from __future__ import annotations

@@ -47,7 +47,7 @@ def join_as_witness(
     *,
     check: bool = True,
 ) -> WitnessHostState:
-    """Join a cluster as a witness host. Raises Refused with all problems; errors of `enroll` propagate."""
+    """Join a cluster as a witness host. `enroll` sends the join request. Raises Refused for invalid input."""
     problems = name_problems(name, "name", host=True) + (_address_problems(address) if check else [])
     peer_port = port if port is not None else _free_port(file_paths)
     problems += _port_problems(file_paths, peer_port)

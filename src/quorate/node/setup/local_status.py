@@ -84,7 +84,7 @@ def local_state(file_paths: FilePaths) -> LocalState:
 
 
 def blocked_unit_warnings(file_paths: FilePaths) -> list[Problem]:
-    """Return a warning for each systemd unit that a previous cluster still blocks from starting on this machine."""
+    """Return a warning for each local systemd unit that is still blocked since this machine left a cluster."""
     blocked = blocked_units() if file_paths.owns_machine else {}
     return [warning("unit_stays_blocked", where="machine", unit=unit, file=str(path)) for unit, path in blocked.items()]
 

@@ -101,7 +101,7 @@ class AlertTask:
                     log.retry("alert", detail=f"an alert cannot be recorded now: {problem}")
 
     async def update_alerts(self, now_s: float) -> bool:
-        """Record the alerts that have begun or ended. Return True if there are any. May raise StoreError."""
+        """Record in etcd which alerts have begun or ended. Return True if any has. May raise StoreError."""
         revision = self._view.position.revision
         is_quiet = revision == self._seen_revision and not self._watch.has_pending and now_s < self._quiet_until_s
         if (is_quiet and not self.cannot_record) or now_s < self._next_check_s:

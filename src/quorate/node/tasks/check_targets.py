@@ -34,7 +34,7 @@ class CheckProber:
         self._threads = {text: DiskExecutor(text, 2 * self._timeout_s) for text in spec.targets}
 
     async def probe(self) -> str:
-        """Probe all targets concurrently. Return "" as soon as one succeeds, otherwise their errors."""
+        """Probe all targets concurrently. Return "" as soon as one succeeds. If all fail, return their errors."""
         tasks = [start_task(self._problem(text), f"check {self._spec.name}") for text in self._spec.targets]
         try:
             for done in asyncio.as_completed(tasks):

@@ -60,10 +60,10 @@ class _WatchedTree(MutableState):
 
 
 class CheckpointTask:
-    """Saves the checkpoint files of this node's resources to etcd, and restores them before a resource starts.
+    """Copies selected files of this node's resources to etcd, and restores the files before a resource starts.
 
-    `online()` returns the resources that are online here. After a restore, `send_command` sends the start command if
-    `is_command_valid` still allows that. If the command is not sent, `on_not_sent` is called with the reason.
+    The callback `online` returns the resources that run on this node. After a restore, the task passes the start
+    command to `send_command` if `is_command_valid` returns True. Otherwise it passes the reason to `on_not_sent`.
     """
 
     def __init__(
@@ -113,9 +113,9 @@ class CheckpointTask:
         return bool(command.spec.checkpoints)
 
     async def bring_online(self, command: BringOnline) -> None:
-        """Restore the checkpoints of a resource, then send the command to bring it online.
+        """Restore a resource's checkpoint files from etcd, then send its start command.
 
-        If the command cannot be sent, `on_not_sent` reports that.
+        If the command is not sent, call the `on_not_sent` callback with the reason.
         """
         resource_id = command.spec.id
         self._waiting_commands[resource_id] = command

@@ -28,9 +28,9 @@ AUTO_RENEWAL_AUTHOR_NAME: Final = "cluster"
 
 
 class ClusterCertificateTask:
-    """Installs the TLS certificate of the cluster's virtual IP on this node, and issues it on the coordinator.
+    """Installs the TLS certificate of the cluster's virtual IP on this node. The leader node also issues it.
 
-    The callback `use` receives the cluster's addresses once the certificate files are up to date.
+    The callback `use` receives the cluster's virtual IPs once the certificate files are up to date.
     """
 
     def __init__(self, context: NodeContext, secret_keys: SecretKeys, use: Callable[[tuple[str, ...]], None]) -> None:

@@ -57,9 +57,9 @@ class RevisionHistory:
 
 
 def needs_defragmentation(status: StatusResponse, *, full: bool = False) -> bool:
-    """Return True if etcd's data file has over `DEFRAG_THRESHOLD_BYTES` of unused space and is over half unused.
+    """Return True if etcd's data file has enough unused space to be worth defragmenting.
 
-    If etcd has reached its quota (`full`), only the first condition applies.
+    The unused space must exceed `DEFRAG_THRESHOLD_BYTES`. Unless etcd is `full`, it must also exceed half the file.
     """
     waste = status.dbSize - status.dbSizeInUse
     return waste > DEFRAG_THRESHOLD_BYTES and (full or 2 * waste > status.dbSize)

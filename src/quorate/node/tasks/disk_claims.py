@@ -1,8 +1,8 @@
 """Record which resource uses which disk, so that no disk is mounted by two resources (decision 0219).
 
-A resource claims the UUIDs of its disks before each start. The claim lasts until the resource claims other disks or is
-deleted. It outlasts a stop, because a resource shown as offline may still be writing on an unreachable node. All claims
-share one etcd key, so two concurrent starts cannot both get a disk.
+A resource claims the UUIDs of its disks before each start. The claim ends when the resource claims other disks or is
+deleted. Stopping the resource does not end the claim, because an unreachable node may still be writing to the disk. All
+claims share one etcd key, so two concurrent starts cannot both get a disk.
 """
 
 from __future__ import annotations
@@ -89,7 +89,7 @@ async def _read_claims(store: Store) -> tuple[dict[str, str], Guard]:
 
 
 async def _names(store: Store, users: Mapping[str, str], name_of: Callable[[ResourceSpec], str]) -> dict[str, str]:
-    """Map the resource IDs in `users` to names, omitting deleted resources. Reads etcd, because the cache can lag."""
+    """Return {resource ID: name} for the resources that have claimed the disks in `users`, unless deleted."""
     names = {}
     for user in set(users.values()):
         key = keys.SPEC_RESOURCE + user

@@ -35,9 +35,9 @@ DISK_TIMEOUT_S: Final = 2.0
 def find_nearly_full_disks(
     directories: Iterable[Path], warned: Collection[str] = (), enough_bytes: int = SUFFICIENT_FREE_BYTES
 ) -> tuple[NearlyFullDisk, ...]:
-    """Return the nearly full file systems among those that contain `directories`, each one only once.
+    """Return the file systems that contain `directories` and are nearly full, without duplicates.
 
-    `warned` lists the directories with an active warning, which get a lower threshold (hysteresis).
+    `warned` lists the directories that already have a warning. A lower threshold applies to them, for hysteresis.
     """
     found, seen = [], set[int]()
     for directory in directories:
@@ -56,7 +56,7 @@ def find_nearly_full_disks(
 
 
 def _percent(used: int, free: int, enough: int) -> int:
-    """Return the percentage used. Return 0 if nothing is used, or if `free` is at least `enough`."""
+    """Return the percentage of disk blocks or inodes in use, or 0 if at least `enough` of them are free."""
     return math.ceil(100 * used / (used + free)) if used and free < enough else 0
 
 

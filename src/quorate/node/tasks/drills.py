@@ -114,7 +114,7 @@ class DrillTask:
             log.info("drill", detail=f"drill {drill.id} has ended: {ending.state} {ending.why}".strip())
 
     async def _write(self, known: Versioned[Drill] | None, drill: Drill, intent: NodeIntent | None = None) -> bool:
-        """Write a drill's record to etcd, with the target node's desired state if given. Return False on conflict."""
+        """Write a drill to etcd, and update the target node with `intent` if given. Return False on conflict."""
         coordinator = self._view.authority.coordinator
         if coordinator is None:
             return False

@@ -68,7 +68,7 @@ class FencingTask:
         self._unrecorded: list[tuple[int, FenceAttempt]] = []
 
     async def run(self) -> None:
-        """Start fencing the nodes that are due, after each iteration of the daemon's main loop.
+        """After each iteration of the daemon's main loop, start fencing the nodes that need it. Never returns.
 
         Cancelling this task also cancels the fencing in progress.
         """
@@ -148,9 +148,9 @@ class FencingTask:
         return True
 
     async def _must_still_be_fenced(self, target: FenceTarget) -> bool:
-        """Return True if etcd confirms that the target node must still be fenced.
+        """Return True if a direct read of etcd confirms that the target node must still be fenced.
 
-        This bypasses the cache, which after a stall could still show a recovered node as unresponsive.
+        The cache is not used, because it could be stale and show a recovered node as unresponsive.
         """
         key = keys.member_key(target.node)
         try:

@@ -45,9 +45,9 @@ _HTTP_STATUSES: Final = {"group_key_changed": 412, "group_key_too_large": 413, "
 
 
 def membership_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, ...] | None:
-    """Return etcd transaction guards that hold while the node's membership and the resource's spec are unchanged.
+    """Return etcd transaction guards that fail if the node's membership or the resource's configuration changes.
 
-    For writes by a node that does not own the group. Return None if the node is not up, or the resource was deleted.
+    They protect writes by a node that does not own the group. Return None if the node is down or the resource is gone.
     """
     spec, member = view.resources.get(resource), view.authority.up().get(node)
     if spec is None or member is None:

@@ -92,7 +92,7 @@ class IncidentTask:
                 self._context.measurements.moves += moves.total - previous
 
     async def _write_record(self, key: str, made: V, known: Versioned[V] | None, surplus: list[str]) -> bool:
-        """Replace the record `known` with `made`, and delete the `surplus` keys. Return True on success."""
+        """Write the incident or move `made` to etcd, and delete the old records `surplus`. Return True on success."""
         coordinator = self._view.authority.coordinator
         if coordinator is None or not self._context.leads():
             return False

@@ -19,7 +19,7 @@ CHECK_INTERVAL_S: Final = 5.0
 
 
 def installed_version(running: Path) -> str:
-    """Return the installed Quorate version, or "" if it is the running version or there is no package.
+    """Return the packaged Quorate version if it differs from the running version; otherwise "".
 
     `running` is the installation directory of the running version.
     """

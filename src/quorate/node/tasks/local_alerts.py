@@ -100,7 +100,7 @@ class LocalAlertTask:
                 self._sending[receiver.name] = deliveries.create_task(self._send(receiver, *due))
 
     def _alerting_failure(self) -> str:
-        """Return why cluster alerts do not work, such as "has had no coordinator", or "" if they work."""
+        """Return a phrase that says why the cluster cannot send alerts, or "" if it can."""
         if not self._context.cache_updated_at or self._context.cache_age_s() >= CACHE_STALE_AFTER_S:
             return "has had no response from the cluster database"
         if self._cannot_record():
@@ -159,7 +159,7 @@ class LocalAlertTask:
             )
 
     async def sync_files(self) -> None:
-        """Save the local alerts to disk, and preload the receivers and secret keys. The next call retries failures."""
+        """Save the local alerts, and cache the receivers and secret keys. Disk errors are ignored."""
         with contextlib.suppress(*_FILE_ERRORS):
             if (state := self._state) != self._in_run:
                 await self._run.run(partial(write_file_atomically, self._paths.local_alerts, encode(state)))

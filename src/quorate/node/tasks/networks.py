@@ -1,7 +1,7 @@
 """Report this node's network interfaces to etcd. The coordinator (leader node) also records the cluster's networks.
 
-Changes of interfaces and addresses arrive through netlink, and a burst of them causes only one write. The write
-succeeds only while this node is a cluster member or is asking to join (design §4 rule 14).
+Changes of interfaces and addresses arrive through netlink, and are debounced. A node can write its report only while it
+is a cluster member or is asking to join (design §4, rule 14).
 """
 
 from __future__ import annotations
@@ -124,8 +124,8 @@ class NetworkTask:
     def _membership_guards(self) -> tuple[Guard, ...]:
         """Return etcd transaction guards that hold while this node is up or joining, or () if it must not write.
 
-        A joining node may report its addresses, so that heartbeats can reach it. But it may not while etcd still lists
-        the node as up: this machine could then be a clone, and would divert the original's heartbeats.
+        A joining node must not write while etcd still lists a node with its number as up. The joining machine could be
+        a clone, and its addresses would divert heartbeats from the original.
         """
         context, authority = self._context, self._context.view.authority
         me, join = authority.members.get(context.node), authority.joins.get(context.node)

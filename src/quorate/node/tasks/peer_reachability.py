@@ -1,4 +1,4 @@
-"""Probe the other nodes for three conditions that the cluster status cannot read from etcd.
+"""Probe the other nodes to detect three conditions that are not recorded in etcd.
 
 - A node has not been admitted to the cluster, but its etcd member works and so counts toward quorum.
 - Two nodes persistently miss each other's heartbeats (`core.network.blocked_heartbeats`).

@@ -1,7 +1,7 @@
-"""Persist the last etcd revision that this node has read, to detect a rollback of etcd after a power loss.
+"""Save the last etcd revision that this node has read to a file, to detect a rollback of etcd after a power loss.
 
-The file is written within half a second of a change, sooner than the full snapshot (`node.tasks.store_snapshot`). When
-quorum is forced, the file's mtime also shows how old this node's data is.
+The file is written within half a second of a change. When an administrator forces quorum, the file's mtime shows how
+old this node's data is.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ class LastReadRevision(Value, frozen=True, kw_only=True):
     """The store revision of the last cluster formation (cold start) that this node has read, or 0."""
 
     def is_contained_in(self, generation: int, revision: int, formed: int) -> bool:
-        """Return True if etcd still has all changes that this node has read, and so was not rolled back.
+        """Return True unless etcd has lost changes that this node has read.
 
-        `revision` is etcd's newest revision, and `formed` is the revision of the cluster's last cold start. A rollback
-        shows as a `revision` below `self.revision`, or as an unknown cold start among the revisions already read. If
-        `generation` differs from `self.generation`, revisions are not comparable, and the result is True.
+        The arguments describe etcd now: `revision` is its newest revision, and `formed` is the revision of the
+        cluster's last cold start. Changes were lost if `revision` went backwards, or if etcd's history contains a cold
+        start that this node should have seen. Different generations cannot be compared, so they give True.
         """
         if generation != self.generation:
             return True
@@ -67,7 +67,7 @@ class LastReadRevisionTask:
                     log.warning("store", detail=f"{self._path} cannot be written: {problem}")
 
     async def is_ahead(self) -> bool:
-        """Return True if the store lacks changes that this node has read. May raise StoreError."""
+        """Return True if etcd has lost changes that this node read before it restarted. May raise StoreError."""
         if self._previous is None:
             return False
         now = await self._store.read(keys=[keys.CLUSTER_FORMATION], timeout_s=STORE_READ_TIMEOUT_S)

@@ -41,7 +41,7 @@ class StoreChangeWaiter:
 
 
 async def write_status(context: NodeContext, kind: keys.StatusKind, known: Versioned[V] | None, status: V) -> bool:
-    """Replace this node's status record `known` by compare-and-swap. Return False on a conflict.
+    """Write this node's `status` to etcd if the stored record is still `known`. Return False on a conflict.
 
     The write also fails if the node's membership has changed, as after an eviction or a rejoin. May raise StoreError.
     """

@@ -129,7 +129,7 @@ class StoreSnapshotTask:
 
 
 def _archive_newer_snapshot(path: Path, now: StoreSnapshot, cluster_id: str) -> tuple[Path, BackupManifest] | None:
-    """Archive the snapshot at `path` if the store was rolled back. Return the newest archived snapshot, if any."""
+    """Archive the snapshot at `path` if etcd was rolled back. Return the newest snapshot in the archive."""
     previous = read_store_snapshot(path)
     if previous is not None and is_store_rolled_back(now, cluster_id, previous):
         path.rename(path.with_name(_archive_name(path, f"{previous.manifest.generation}.{previous.manifest.revision}")))
@@ -152,9 +152,8 @@ def read_store_snapshot(path: Path) -> Backup | None:
 def is_store_rolled_back(now: StoreSnapshot, cluster_id: str, previous: Backup) -> bool:
     """Return True if etcd's current data, `now`, lacks changes that the earlier snapshot `previous` has.
 
-    Comparing revisions is not enough, because new writes can raise a rolled-back etcd's revision again. So this also
-    compares the values of all keys whose revision is not newer than the snapshot. Every cold start rewrites
-    `keys.CLUSTER_FORMATION`, so a rollback shows there. Return False if the cluster IDs or store generations differ.
+    Values are compared as well as revisions, because new writes raise the revision again after a rollback. A snapshot
+    of another cluster or store generation is not comparable, and gives False.
     """
     read_at = previous.manifest
     if (cluster_id, now.position.generation) != (read_at.cluster_id, read_at.generation):

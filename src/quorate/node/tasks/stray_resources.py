@@ -25,7 +25,7 @@ RETRY_INTERVAL_S: Final = 1.0
 class StrayResourceProbeTask:
     """Probes OCF agents for resources that should not be active on this node, and lists them in `found`.
 
-    `on_change` is called when `found` changes. The callback `search` runs one probe, and returns None if it cannot.
+    The callback `search` probes one resource. `on_change` is called when `found` changes.
     """
 
     def __init__(

@@ -30,8 +30,8 @@ CHECK_INTERVAL_S: Final = 10.0
 class TypeReportTask:
     """Writes the code of registered resource types to disk, and reports which types are usable on this node.
 
-    `types()` loads this node's resource types on demand, to keep the daemon's start fast. `found()` returns the
-    resources that OCF probes found active here although they should be stopped.
+    The callback `types` loads this node's resource types. The callback `found` returns the resources that are active on
+    this node but should be stopped.
     """
 
     def __init__(

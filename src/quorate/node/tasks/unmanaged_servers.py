@@ -1,7 +1,7 @@
 """Stop or report database servers and VMs that belong to a resource but were started outside the cluster.
 
-This task must also work without a lease or quorum. So it runs in the daemon, which keeps running when the lease
-expires. The list of servers is cached locally, and a search never waits for the disk or for etcd (decision 0298).
+This task must also work without a lease or quorum, so it runs in the daemon, which survives a lease expiry. The task
+caches the list of servers to look for, so that a search never waits for the disk or for etcd (decision 0298).
 """
 
 from __future__ import annotations
@@ -68,14 +68,14 @@ class WatchedServer(Value, frozen=True, kw_only=True):
     """The identity of the database. Empty before the cluster has adopted or created one."""
 
     def matches_database(self, found: RunningServer) -> bool:
-        """Return True unless the running server `found` is known to hold another database than this resource's."""
+        """Return True if the running server `found` holds this resource's database, or an unidentified one."""
         return found.data is None or found.data == self.data != ""
 
 
 class UnmanagedServerTask:
     """Stops or reports database servers and VMs that were started outside the cluster.
 
-    `sentinel` is the PID of this node's sentinel.
+    `sentinel` is the PID of the node's supervisor process.
     """
 
     def __init__(self, context: NodeContext, sentinel: int, search_timeout_s: float = SEARCH_TIMEOUT_S) -> None:
@@ -266,7 +266,7 @@ class UnmanagedServerTask:
 
 
 class _UnmanagedServerFinder:
-    """Finds servers of one resource type that the cluster did not start. `sentinel` is the local sentinel's PID."""
+    """Finds running servers of one resource type, such as PostgreSQL, that the cluster did not start."""
 
     def __init__(self, kind: str, sentinel: int, timeout_s: float) -> None:
         self.has_failed = False
@@ -280,7 +280,7 @@ class _UnmanagedServerFinder:
         manages."""
 
     async def run(self, servers: Mapping[str, ServerSearchKey]) -> dict[str, RunningServer]:
-        """Return the unmanaged running server of each resource in `servers` that has this finder's type."""
+        """Search for the `servers` of this finder's type. Return those running outside the cluster, by resource ID."""
         own = {resource: key for resource, key in servers.items() if key.type == self._kind}
         try:
             found = await self._thread.run(lambda: self._find(own)) if own else {}

@@ -35,7 +35,7 @@ class RunningCluster(LocalValue, dict=True):
 
     @cached_property
     def nodes(self) -> dict[str, MachineInventory]:
-        """The facts of each node that has responded, with only the addresses that carry heartbeats."""
+        """The inventory of each node that has responded, listing only the addresses that carry heartbeats."""
         carrying = {network.name for network in self.status.networks if network.role in HEARTBEAT_NETWORK_ROLES}
         used = {
             node.name: {address for network, address in node.addresses.items() if network in carrying}

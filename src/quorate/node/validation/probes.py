@@ -156,7 +156,7 @@ async def _probe(
 async def _send_datagrams(
     own: str, target: tuple[str, int], build: Callable[[int], bytes], mtu: int
 ) -> dict[int, float]:
-    """Send small and large packets. Return each packet's round-trip time in µs, by packet number."""
+    """Send UDP probes to `target`. Return the round-trip time of each echoed probe in µs, by probe number."""
     loop = asyncio.get_running_loop()
     sent_s: dict[int, float] = {}
     trips_us: dict[int, float] = {}

@@ -1,4 +1,4 @@
-"""The responder's side of a validation: take measurements at the initiating machine's request."""
+"""Run the checks of `quorate validate` on this machine, at the request of the machine that runs the command."""
 
 from __future__ import annotations
 
@@ -132,10 +132,10 @@ async def storage_problems(path: str) -> tuple[Problem, ...]:
 
 
 def _measure_fsync_latency_ms(file_paths: FilePaths) -> float:
-    """Return the mean latency in ms of a small write plus fdatasync, as etcd does for its log.
+    """Return the mean latency in ms of a small write plus fdatasync, the pattern of etcd's WAL.
 
-    The temporary file is in the node's state directory, or its nearest existing parent. Return -1 if this user cannot
-    write there.
+    The test uses a temporary file in the node's state directory, or in the nearest parent that exists. Return -1 if the
+    file cannot be written.
     """
     directory = file_paths.state
     while not directory.is_dir():

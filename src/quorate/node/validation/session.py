@@ -1,4 +1,4 @@
-"""The session with one machine during a validation, over a command's pipes or a connection."""
+"""Exchange requests and responses with one machine that `quorate validate` tests, over pipes or a socket."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class ValidationSession:
         writer: asyncio.StreamWriter,
         process: asyncio.subprocess.Process | None = None,
     ) -> None:
-        """Wrap the streams to a responder. `process` is the subprocess that owns them, if any."""
+        """Wrap the streams to the remote machine. `process` is the local subprocess that provides them, if any."""
         self._reader, self._writer, self._process = reader, writer, process
 
     async def receive(self, kind: type[V]) -> V:

@@ -61,7 +61,7 @@ def reservation_keys(paths: Iterable[str]) -> dict[str, str]:
 
 
 def reservation_key(disk: str, open_disk: Callable[[str], Disk] = open_disk_shared) -> str:
-    """Return a disk's SCSI reservation key in hex, without Quorate's counter bits. Return "" if there is none."""
+    """Return the part of a disk's SCSI reservation key that identifies the holder, in hex; "" if none."""
     try:
         with contextlib.closing(open_disk(disk)) as opened:
             key = SharedDisk(opened).reservation().key // RENEWAL_COUNTER_MODULUS
@@ -76,7 +76,7 @@ class ReservationTest:
     def __init__(
         self, disks: Iterable[str], secret: str, own: int, open_disk: Callable[[str], Disk] = open_disk_exclusively
     ) -> None:
-        """Open the disks. All machines of one validation have the same `secret`; `own` is this machine's number."""
+        """Open the disks. The reservation key is derived from the shared `secret` and machine number `own`."""
         common = int(secret[: _KEY_BITS // 4], 16) << (64 - _KEY_BITS)
         self._first_key, self._own_key = common | 1, common | (own + 1)
         self._open: dict[str, Disk] = {}

@@ -27,7 +27,7 @@ class LockTest:
         self._held: list[int] = []
 
     def hold(self) -> None:
-        """Lock a test file in each shared directory. Unwritable directories are skipped; another check reports them."""
+        """Lock a test file in each shared directory. Skip directories that are not writable."""
         for file in self._files.values():
             with contextlib.suppress(OSError):
                 descriptor = os.open(file, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)

@@ -1,7 +1,7 @@
 """The files that a witness host keeps for each cluster: its settings, its keys, and its etcd member's data.
 
-`members/<id>` contains the etcd member's data. The marker file `made/<id>` is written before a member is created. A
-marker without data shows that the member has lost its data.
+`members/<id>` is the etcd member's data directory. The marker file `made/<id>` is written before that directory is
+created. So if only the marker exists, the member has lost its data.
 """
 
 from __future__ import annotations

@@ -49,9 +49,9 @@ class WitnessRollbackGuard:
     async def may_start(
         self, own: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], waited_s: float
     ) -> StartDecision:
-        """Query all nodes, and decide whether the witness's etcd member may start with the WAL position `own`.
+        """Ask the nodes whether the witness's disk was rolled back, and decide whether its etcd member may start.
 
-        `waited_s` is the time since a node first tried to reach the member.
+        `own` is the WAL position on that disk. `waited_s` is the time since a node first tried to reach the member.
         """
         older = detect_local_rollback(own, await self._seen.newest(own, save=False), QUORUM_RESOURCE_VOTER_ID)
         if older is not None:
@@ -81,7 +81,7 @@ class WitnessRollbackGuard:
     async def report(self, log: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], *, has_leader: bool) -> bool:
         """Report the etcd member's WAL position to all nodes. Return False if the member must stop.
 
-        The member must stop if a node knows a newer position (a disk rollback), unless quorum depends on the member.
+        A newer position on any node reveals a disk rollback. The member must then stop, unless quorum depends on it.
         """
         await self._seen.newest(log, save=True)
         heard = await self._query_all(log, nodes, in_use=True)
@@ -90,7 +90,7 @@ class WitnessRollbackGuard:
     async def _query_all(
         self, log: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], *, in_use: bool
     ) -> list[PeerObservation]:
-        """Send the witness's WAL position to all nodes. Return the position that each node has on record for it."""
+        """Send the witness's WAL position to all nodes. Return the witness's position as each node has recorded it."""
         responses = await asyncio.gather(*(self._query(node, log, in_use=in_use) for node in nodes))
         return [
             PeerObservation(Peer(node.node, ""), epoch=0, up=False, acting=False, silent=False, seen_log=response)

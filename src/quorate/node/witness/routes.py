@@ -1,8 +1,7 @@
-"""Set the routes from a witness host to the nodes' fabric addresses: the fixed IPs of their etcd members.
+"""Maintain the IP routes from a witness host to the fixed internal addresses of the nodes' etcd members.
 
-Each route is tested with a TLS request to the node's etcd member. If the test fails, the node's next network address
-becomes the gateway. No route is set if this process lacks the privilege, or if the member uses one of the node's normal
-IP addresses.
+Each route uses one of the node's own addresses as its gateway, and is tested with a TLS request to etcd. If the test
+fails, the node's next address is tried. A member that listens on the node's own address needs no route.
 """
 
 from __future__ import annotations

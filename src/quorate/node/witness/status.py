@@ -57,7 +57,7 @@ async def witness_states(file_paths: FilePaths) -> WitnessHostStatus:
 async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> LeaveClusterResult:
     """Make this witness host leave a cluster, and archive the cluster's directory.
 
-    Raises Refused if the cluster still counts this witness's vote. If that cannot be determined, `force` is required.
+    Raise Refused if this witness host still has a vote. If the nodes cannot be asked, leave only with `force`.
     """
     directory = find_witness_directory(file_paths, cluster)
     state = await _state(directory)
@@ -79,9 +79,9 @@ async def leave_cluster(file_paths: FilePaths, cluster: str, *, force: bool) -> 
 
 
 async def _nodes_that_list_member(directory: WitnessDirectory) -> dict[str, bool]:
-    """Map each reachable node to True if its etcd member list includes this witness host, else to False.
+    """Ask each node whether this witness host is in its etcd member list. Return the answers by node name.
 
-    The key "" holds the answer of the witness host's own etcd member.
+    Unreachable nodes are omitted. The key "" holds the answer of the witness host's own etcd member.
     """
     record = directory.read_record()
     own = f"https://{record.address}:{record.peer_port}"

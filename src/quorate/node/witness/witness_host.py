@@ -1,7 +1,7 @@
-"""Run a witness host: one etcd member for each cluster that the machine has joined, and nothing else.
+"""Run a witness host: a machine that provides a tie-breaking etcd vote to one or more clusters.
 
-The witness host starts a member as soon as a cluster adds that member to etcd (`core.quorum.witness_host`). While the
-member is not running, a small status server on its address tells the nodes the reason.
+The witness host runs one etcd member for each cluster (see `core.quorum.witness_host`). While a member is not running,
+a small status server listens on the member's address and tells the nodes why.
 
 The witness host runs no resources and has none of the cluster's shared keys.
 """
@@ -159,7 +159,7 @@ class WitnessMemberRunner:
     async def _serve_until_change(
         self, peers: PeerClient, reported_state: str, listed: list[tuple[Member, ...]], previous: WitnessHostDecision
     ) -> None:
-        """Run a status server in place of the etcd member, until the next action or the member's ID changes."""
+        """Run a status server in place of the etcd member, until the cluster adds, replaces or removes the member."""
         member_ids = {member.id for member in self._own_members(listed)}
         async with self._status_server(reported_state, member_ids):
             while True:
@@ -194,9 +194,9 @@ class WitnessMemberRunner:
         return f"https://127.0.0.1:{self._record.peer_port + 1}"
 
     async def _may_vote(self, member: int) -> bool:
-        """Return False if the etcd member's disk was rolled back, or if its WAL is missing or inconsistent.
+        """Return False if the etcd member must not start, because its WAL is rolled back, missing or inconsistent.
 
-        The check may wait until the nodes respond, because only they know the member's latest WAL position.
+        Detecting a rollback may require waiting for the nodes, which know the member's latest WAL position.
         """
         try:
             own = await in_thread(read_wal_end, self._directory.data_dir(member))
@@ -336,7 +336,7 @@ class WitnessMemberRunner:
                 await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def _renew_keys(self) -> bool:
-        """Renew the witness's certificate and CAs if needed. Return True during a key rotation, or on a write error."""
+        """Renew the witness's certificate and CAs if needed. Return True if the caller should check again soon."""
         response = await in_thread(fetch_keys, self._directory, self._record)
         if response is None:
             return False
@@ -373,9 +373,9 @@ class WitnessMemberRunner:
 
 
 async def serve(file_paths: FilePaths, etcd: str = "") -> int:
-    """Run the witness host for all clusters that this machine has joined or joins later. Return an exit status.
+    """Run the witness's etcd members, one for each joined cluster, until SIGTERM. Return an exit status.
 
-    The function runs until SIGTERM. Raises Refused if this machine's etcd is missing or can lose data.
+    Raises Refused if etcd is not installed, or if the installed version is known to lose data.
     """
     if problems := check_etcd(Settings(etcd=etcd)).problems:
         raise Refused(problems)

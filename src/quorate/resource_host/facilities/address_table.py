@@ -95,7 +95,7 @@ class AddressTable:
         return address in self._cached
 
     def protect(self, address: str) -> None:
-        """Add a virtual IP to the nftables filter that blocks it once the node's lease expires. Raises HoldRefused."""
+        """Make nftables block this virtual IP when the node's lease expires. Raise HoldRefused on failure."""
         if self._guard_table is None:
             return
         try:

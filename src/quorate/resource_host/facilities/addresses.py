@@ -63,7 +63,7 @@ class VirtualIpManager(Addresses):
         on_wait: Callable[[bool], None] = lambda _: None,
         outages: OutageDetector | None = None,
     ) -> None:
-        """`on_wait(True)` is called while a lost virtual IP is waiting to be re-added, `on_wait(False)` afterwards."""
+        """Set up the manager. It calls `on_wait(True)` when a virtual IP is lost, and `on_wait(False)` afterwards."""
         self._on_wait = on_wait
         self._outages = outages or OutageDetector()
         self._resource_id = resource_id
@@ -251,9 +251,9 @@ class VirtualIpManager(Addresses):
     def _node_addresses(
         self, links: dict[int, Link], address: str, prefix_length: int, network: str
     ) -> list[InterfaceAddress]:
-        """Return this node's addresses in `network` (an interface name or a subnet), except `address` itself.
+        """Return this node's other IP addresses in `network`, which is an interface name or a subnet.
 
-        `network` defaults to the subnet of `address`. Sort by link state (up first), then by descending prefix length.
+        `network` defaults to the subnet of `address`. Addresses on working links come first, then longer prefixes.
         """
         own = [entry for entry in self._address_table.addresses() if entry.address != address]
         if any(link.name == network for link in links.values()):

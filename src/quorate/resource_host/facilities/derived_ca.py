@@ -1,7 +1,7 @@
 """Derive a resource's certificate authority (CA) from the secret key that signs the cluster's heartbeats.
 
 All nodes have that key, and only root can read it (decision 0225). During a key rotation there is one CA per key. The
-first of these CAs issues the node's own certificate, and the node trusts all of them.
+node then trusts all CAs, and gets its own certificate from the CA of the first key.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method
@@ -21,7 +21,7 @@ class DerivedCa(Authority):
     """A per-resource certificate authority that every node derives independently from a shared cluster key."""
 
     def __init__(self, resource_id: str, node: str, read_keys: Callable[[], bytes]) -> None:
-        """`read_keys` returns the contents of the heartbeat key file, or raises OSError."""
+        """Create the CA. `read_keys()` returns the cluster's heartbeat signing keys, or raises OSError."""
         self._resource_id, self._node, self._read_keys = resource_id, node, read_keys
         self._cache: dict[str, tuple[bytes, Credentials]] = {}
         """The cached credentials for each common name, with the keys from which they were derived."""

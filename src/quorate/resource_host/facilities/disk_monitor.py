@@ -69,7 +69,7 @@ class DiskMonitor:
             await ChildProgram(argv, timeout_s=TEST_READ_TIMEOUT_S).run()
 
     def _finished_writes(self) -> int | None:
-        """Return how many writes the device has completed, or None if no write is in flight."""
+        """While writes are pending, return the device's count of completed writes. Otherwise return None."""
         directory = Path("/sys/class/block", Path(self._path).name)
         with contextlib.suppress(OSError):
             if int((directory / "inflight").read_text().split()[1]):

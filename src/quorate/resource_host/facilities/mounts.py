@@ -80,7 +80,7 @@ class MountManager(Mounts):
         on_stuck: Callable[[bool], None] = lambda _: None,
         outages: OutageDetector | None = None,
     ) -> None:
-        """`on_stuck` is called after each forced unmount. Its argument is True if a hung disk blocked the unmount."""
+        """After each forced unmount, `on_stuck` is told whether a hung disk blocked that unmount."""
         self._on_stuck, self._outages = on_stuck, outages or OutageDetector()
         self._monitor: DiskMonitor | None = None
         self._send_request = send_request
@@ -318,9 +318,9 @@ class MountManager(Mounts):
                     raise MountFailed(f"{mount.point} cannot be shut down: {problem}") from problem
 
     async def _wait_until_released(self, path: str, *, grace_s: float = 0.0, by_force: bool = False) -> None:
-        """Retry the unmount until nothing uses the device. With `by_force`, do not wait for an NFS or SMB server.
+        """Retry the unmount until nothing uses the device. `by_force` does not wait for a file server.
 
-        Unprivileged processes that keep the mount in their own namespace get SIGTERM, then SIGKILL after `grace_s`.
+        Unprivileged processes that hold the mount in another mount namespace get SIGTERM, then SIGKILL after `grace_s`.
         """
         now_s, handle = asyncio.get_running_loop().time, self._held[path]
         number = handle.number if isinstance(handle, FileSystemHandle) else 0
@@ -406,9 +406,9 @@ def _credentials(password: str) -> Iterator[tuple[int, ...]]:
 
 
 def _with_safe_options(options: str) -> str:
-    """Add the mount options `nosuid` and `nodev`, unless `options` contains `suid` or `dev` respectively.
+    """Add `nosuid` and `nodev` to the mount options. An explicit `suid` or `dev` takes precedence.
 
-    Otherwise root in a container or on a file-share client could plant a setuid file, and gain root on the node.
+    This stops root in a container or on a file-share client from gaining root on the node through a setuid file.
     """
     given = options.split(",") if options else []
     return ",".join((*(f"no{right}" for right in ("suid", "dev") if right not in given), *given))
@@ -444,9 +444,9 @@ def _closing(descriptor: int) -> Iterator[int]:
 
 
 def _open_mount_point(point: str) -> tuple[int, Path, bool]:
-    """Open or create a mount point. Raise OSError on failure, or if an unprivileged user's symlink is in the path.
+    """Open a mount point, creating it if needed. Raise OSError on failure, or for an unsafe symlink.
 
-    Return the file descriptor, the resolved path, and whether only root can replace the directory.
+    Return the file descriptor, the resolved path, and a flag that is True if only root can replace the directory.
     """
     with locate_file(point, create_parents=True) as location:
         with contextlib.suppress(FileExistsError):
@@ -474,7 +474,7 @@ async def _mount_via_staging(directory: int, files: tuple[int, ...], *args: str)
 
 
 async def _run(*argv: str, descriptors: tuple[int, ...] = ()) -> str:
-    """Run a program that inherits `descriptors`. Return "" on success, or else its output."""
+    """Run a program, passing it the open file `descriptors`. Return "" on success, else its output."""
     result = await ChildProgram(
         argv,
         timeout_s=MOUNT_COMMAND_TIMEOUT_S,
@@ -511,7 +511,7 @@ async def _find_device(name: str) -> str:
 
 
 async def _devices_with(tag: str) -> list[str]:
-    """Return the devices with this UUID or label, except components of another device, such as multipath paths."""
+    """Return the block devices with this UUID or label. Members of multipath or RAID sets are skipped."""
     command = ("blkid", "--cache-file", os.devnull, "--output", "device", "--match-token", tag)
     result = await ChildProgram(command, timeout_s=BLKID_TIMEOUT_S).run()
     if result.status is None:

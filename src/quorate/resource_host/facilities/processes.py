@@ -405,10 +405,10 @@ class ProgramLimiter:
 
 # Find the parent cgroup for sandboxes that share the host's PID namespace, if they are safe here (decision 0206).
 async def _sandbox_parent_cgroup() -> Path | None:
-    """Return the parent cgroup for sandboxes that have no PID namespace, or None if no cgroup is safe to use.
+    """Return the cgroup under which to create cgroups for resources' programs, or None if there is no safe one.
 
-    A cgroup is safe only if systemd kills its processes when the sentinel, the node's supervisor process, dies. Raises
-    CannotStart if systemd cannot be queried.
+    A cgroup is safe only if systemd kills its processes when Quorate's main process dies. Raises CannotStart if systemd
+    cannot be queried.
     """
     async with _lock:
         if not _cached:

@@ -56,9 +56,9 @@ class StartMarkerStore:
         _write(self._directory / f"{spec.resource_id}{START_MARKER_SUFFIX}", marker, durable=True)
 
     def update(self, spec: Open, live_properties: set[str]) -> None:
-        """Update the configuration saved in a resource's start marker file, for a later `stop`. May raise OSError.
+        """Update the configuration that a started OCF resource's marker file saves for `stop`. May raise OSError.
 
-        Copy from `spec` only the properties named in `live_properties`, re-encrypted secrets, and `may_use_disk`.
+        Only these values are copied from `spec`: the `live_properties`, re-encrypted secrets, and `may_use_disk`.
         """
         if (marker := self.read(spec.resource_id)) is None:
             return
@@ -84,7 +84,7 @@ class StartMarkerStore:
         return None
 
     def left_by_dead_host(self) -> Iterator[StartMarker]:
-        """Yield the markers of OCF resources left running by a crash of this resource host since the last boot."""
+        """Yield the start markers of OCF resources that a crashed predecessor of this process left running."""
         renamed = 0
         with contextlib.suppress(OSError, ValueError):
             renamed = int((self._volatile_directory / f"{self._host}.pid").read_text())

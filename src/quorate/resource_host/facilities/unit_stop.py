@@ -18,10 +18,10 @@ UNIT_STOP_RETRY_INTERVAL_S: Final = 1.0
 
 
 async def stop_and_verify_unit(unit: str) -> None:
-    """Stop the systemd units listed in the file `stop_list_path(unit)`, if it exists, and then delete the file.
+    """Stop a systemd unit and its related units, as listed in the file `stop_list_path(unit)`. May raise OSError.
 
-    May raise OSError. If a running unit does not stop cleanly, this call and all later ones raise SystemdFailed, until
-    the administrator runs `systemctl reset-failed`. A unit that had already crashed causes no error.
+    Delete the file afterwards, and do nothing if it is missing. If a running unit fails to stop cleanly, every call
+    raises SystemdFailed until the administrator runs `systemctl reset-failed`.
     """
     path = stop_list_path(unit)
     try:

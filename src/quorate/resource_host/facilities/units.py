@@ -115,7 +115,7 @@ class SystemdUnitManager(Units):
         self._watches[unit] = start_task(self._watch(unit, status, on_end), f"watch {unit}")
 
     async def _allow_freezing(self, handle: UnitHandle) -> None:
-        """Let the node's supervisor freeze this started unit. A freeze during startup could cause a start timeout."""
+        """Allow a started systemd unit to be frozen on lease expiry. Freezing it earlier could time out its start."""
         started = replace(handle, may_freeze=True)
         await self._handles.register(self._resource_id, started)
         if self._held.get(handle.unit) is handle:
@@ -224,7 +224,7 @@ def _processes_of(status: UnitStatus) -> list[int]:
 
 
 def _has_escaped_cgroup(status: UnitStatus) -> bool:
-    """Return True if a unit's main process has escaped into a login session, where killing the unit misses it."""
+    """Return True if a systemd unit's main process has moved from the unit's cgroup into a login session's."""
     try:
         groups = Path(f"/proc/{status.main_pid}/cgroup").read_text()
     except OSError:

@@ -58,7 +58,7 @@ class CallTable:
                 self._calls[number] = replace(call, deadline_s=now_s + call.timeout_s)
 
     def renew(self, resource_id: str, report: tuple[str, int]) -> None:
-        """Extend the deadlines of a resource's running calls on a progress report. Ignore a repeated report."""
+        """Extend the deadlines of a resource's running calls, if `report` differs from its last progress report."""
         now_s = unfrozen_time_s()
         for number, call in list(self._calls.items()):
             if call.resource_id == resource_id and call.deadline_s is not None and report != call.last_report:
@@ -76,7 +76,7 @@ class CallTable:
     def shortest_timeout_s(self) -> float | None:
         """Return the shortest timeout of all running calls, in seconds.
 
-        If no call is running, return the shortest call timeout configured for any resource, or None without resources.
+        If no call is running, use the call timeouts of all loaded resources. Return None if there are no resources.
         """
         running = [call.timeout_s for call in list(self._calls.values())]
         return min(running or self.timeouts_s.copy().values(), default=None)

@@ -50,7 +50,7 @@ class PeriodicHealthCheck:
     def run(self, spec: Open, processes: Processes, online_since_s: float) -> None:
         """Start running the health check periodically, unless it is already running with these settings.
 
-        `online_since_s` is when the resource came online, on the clock of `unfrozen_time_s`.
+        `online_since_s` is the value that `unfrozen_time_s()` had when the resource came online.
         """
         times = spec.health_check_interval_ms, spec.health_check_timeout_ms, spec.health_check_start_ms
         settings = (spec.health_check, spec.health_check_user, spec.health_check_failures, *times)

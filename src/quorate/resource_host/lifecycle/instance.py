@@ -92,7 +92,7 @@ class ResourceHost(ResourceHostProtocol, Protocol):
         ...
 
     def handle_resume(self) -> None:
-        """After this process was frozen on lease expiry, mark resources killed meanwhile as terminated, not failed."""
+        """After this process is unfrozen, mark resources killed on lease expiry as terminated rather than failed."""
         ...
 
     def release_locks(self, instance: Instance) -> None:
@@ -315,7 +315,7 @@ class Instance:
             self._resource_host.known_secrets.forget(self.resource_id)
 
     async def search(self, action: AgentAction) -> str:
-        """Probe whether the resource is running outside the cluster's control, stop it, or both, as `action` says.
+        """Probe for or stop a copy of the resource that runs outside the cluster's control, as `action` says.
 
         Return a description of what the probe found running, or "". The resource type's exceptions propagate.
         """
@@ -338,7 +338,7 @@ class Instance:
         return self.resource.phase is phases.Phase.ONLINE
 
     def update_active(self) -> None:
-        """Report to the resource host whether any part of the resource may be running here."""
+        """Report to the process that hosts this resource whether the resource or its standby may be running."""
         stands_by = self.replica is not None and self.replica.is_running
         self._resource_host.set_active(
             self.resource_id, active=self.resource.phase is not phases.Phase.OFFLINE or stands_by
@@ -448,10 +448,10 @@ class Instance:
         self.handle_event(phases.CallReturned(which, problem))
 
     async def _come_online(self) -> None:
-        """Probe whether the resource is already running on this node, then bring it online.
+        """Bring the resource online. Before the group's first start on this node, probe for a running copy.
 
-        If the probe finds it running, `already_running_action` decides whether to stop it first, keep it running, or
-        fail. The probe runs only for the first start after the group was assigned to this node.
+        If the probe finds one, the property `already_running_action` decides whether to stop that copy first, take it
+        over, or fail.
         """
         token = self.token
         if self._probed_token != token:

@@ -94,7 +94,7 @@ class TerminateRequested(LocalValue):
 
 
 class LifecycleMethod(enum.Enum):
-    """The resource type methods that move the resource to another lifecycle phase when they return."""
+    """The methods of a resource type that change a resource's state: online, offline and terminate."""
 
     ONLINE = "online"
     OFFLINE = "offline"

@@ -237,7 +237,7 @@ class ReplicaRunner:
                 self._order = step.order
 
     async def _follow(self, primary: Replica, request: ReplicaRequest | None) -> None:
-        """Run as a standby of `primary`. If `request` is a new rebuild request, stop the standby until the rebuild."""
+        """Run the replica as a standby of `primary`. A new restart or rebuild `request` first stops it."""
         self.is_running = self._follows = True
         if request is not None and request.id != self._saved.request and request != self._stopped_for:
             await self._type.stop_standby()

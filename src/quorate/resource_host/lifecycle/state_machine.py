@@ -245,9 +245,9 @@ def _failure_reported(resource: StateMachineState, kind: FailureKind, detail: st
 
 
 def _failure_suspected(resource: StateMachineState) -> TransitionResult:
-    """Start an is-alive check now.
+    """React to a suspected failure of the resource by starting a health check (`is_alive`).
 
-    If a check is already running, run another one afterwards: the first may have started before the failure.
+    If a check is already running, queue another one, because the running check may have begun before the failure.
     """
     if resource.phase is Phase.STARTING or (
         resource.phase is Phase.ONLINE and resource.polling is HealthCheckKind.IS_ALIVE

@@ -1,7 +1,7 @@
 """Terminate a resource by calling its type's `terminate` method, and retry until that succeeds.
 
-The type's other running methods are canceled first, but can still start a program before they return. So if such a
-method is still running, `terminate` is called once more after that method has returned.
+Calls in progress, such as `online`, are canceled first. A canceled call can still start a program before it returns, so
+`terminate` is repeated if such a call returns late.
 """
 
 from __future__ import annotations
@@ -66,9 +66,9 @@ class ResourceTerminator:
             )
 
     async def _try_terminate(self, cancelled: list[asyncio.Task[Any]]) -> bool:
-        """Call the type's `terminate`. Return True if all of the resource's programs and addresses are gone.
+        """Call the resource type's `terminate` method. Return False if it raises an exception.
 
-        If any task in `cancelled` is still running, wait for that task and call `terminate` again.
+        `cancelled` holds the resource's interrupted calls. If any is still running, wait for it and terminate again.
         """
         with self._calls.tracked("terminate"):
             while True:

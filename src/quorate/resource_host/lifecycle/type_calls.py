@@ -1,6 +1,6 @@
-"""Call the methods of one resource's type: one at a time, and with a timeout.
+"""Call the methods of a resource's type, such as `online`, one at a time and with a timeout.
 
-The exception is `terminate`: the running calls are canceled, so that `terminate` can start immediately.
+Only `terminate` does not wait for its turn: any calls in progress are canceled, so that it can start immediately.
 """
 
 from __future__ import annotations
@@ -41,19 +41,19 @@ class ResourceTypeCaller:
         self._table.timeouts_s[self._resource_id] = self._timeout_s
 
     def close(self) -> None:
-        """Remove a closed resource's call timeout from the table that the watchdog thread checks."""
+        """Unregister this resource's call timeout from the watchdog thread, which detects hung calls."""
         self._table.timeouts_s.pop(self._resource_id, None)
 
     @contextlib.asynccontextmanager
     async def exclusive(self, name: str, *, pending: bool = False) -> AsyncIterator[None]:
-        """Serialize a call into the resource type: hold the lock in the `with` block, and monitor for a hang."""
+        """Context manager for a resource type call: wait for earlier calls to finish, then monitor for a hang."""
         async with self._lock:
             with self.tracked(name, pending=pending):
                 yield
 
     @contextlib.contextmanager
     def tracked(self, name: str, *, pending: bool = False) -> Iterator[None]:
-        """Register a call with the watchdog thread for the `with` block, without waiting for other calls."""
+        """Context manager for a resource type call: monitor for a hang, but allow concurrent calls."""
         with self._table.track(self._resource_id, name, self._timeout_s, pending=pending):
             yield
 
@@ -68,9 +68,9 @@ class ResourceTypeCaller:
         return task
 
     async def call(self, name: str, call: Callable[[], Awaitable[ResultT]]) -> ResultT:
-        """Run one method of the resource type under the call lock, and return its result.
+        """Run one method of the resource type after earlier calls have finished, and return its result.
 
-        Its exception propagates. Raises ResourceFailed if the call was interrupted.
+        Exceptions from the method propagate. Raises ResourceFailed if `interrupt` cancels the call.
         """
 
         async def work() -> ResultT:
@@ -92,7 +92,7 @@ class ResourceTypeCaller:
         return cancelled
 
     def log_traceback(self, name: str) -> None:
-        """Log the exception that is being handled, which the call `name` raised."""
+        """Log the current exception and its traceback. `name` is the resource type's method that raised it."""
         if isinstance(problem := sys.exception(), ResourceProblem):  # not a bug: the type has said what is wrong
             self._log(self._resource_id, "error", sanitize_report_text(f"{name}: {problem}"))
             return

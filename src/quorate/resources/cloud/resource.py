@@ -172,7 +172,7 @@ class CloudAddress(ResourceType):
 
 
 async def _try_assign(provider: Provider) -> str:
-    """Try once to assign the address to this node. Return "" on success, or else the reason."""
+    """Ask the cloud once to route the address to this node. Return "" on success, or an error message."""
     refusal = ""
     try:
         await provider.identify()

@@ -1,11 +1,11 @@
 """Find and load custom (third-party) resource types.
 
-The name `disk_scrub` resolves to the first of these that exists: a type registered with the cluster under that name,
-the file /etc/quorate/types/disk_scrub.py, or the entry point `disk_scrub` in the group `quorate.types`. `module:Class`
-names any importable class.
+A type name such as `disk_scrub` is looked up in three places, in this order. First come the types registered with the
+cluster, then /etc/quorate/types/disk_scrub.py, then the Python entry points in `quorate.types`. A name of the form
+`module:Class` is imported directly.
 
-Only resource hosts and the CLI import custom types (`load_type`). In the daemon, code that hangs would stall the whole
-node, so the daemon reads a type's manifest in a subprocess (`read_manifest`).
+The daemon never imports a custom type, because code that hangs would stall the whole node. Instead, the daemon reads
+the type's manifest in a subprocess (`read_manifest`).
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ def _registered_directory() -> Path:
 
 
 def _directories() -> list[Path]:
-    """Return the readable directories with custom resource types. Only root can read the cluster-registered types."""
+    """Return the directories to search for custom resource types, omitting any that this user cannot read."""
     return [
         directory
         for directory in (_registered_directory(), types_directory())

@@ -134,15 +134,15 @@ class OcfAgent(SandboxedService):
 
     @override
     async def end_found(self) -> None:
-        """Stop a service that the cluster did not start, unless the agent reports it stopped or not installed."""
+        """Stop a service that the cluster did not start. Do nothing if the agent's `monitor` finds no service."""
         if (await self._probe()).exit_code not in {OCF_NOT_RUNNING, OCF_ERR_INSTALLED}:
             check_exit_code("stop", await self._call("stop"))
 
     async def clean_up(self, *, may_use_disk: bool) -> None:
         """Run the agent's `stop` after the service's processes were killed. Raises ResourceProblem on failure.
 
-        `stop` always runs, because `monitor` can miss leftovers such as an IP address. Set `may_use_disk` if the
-        service's disk may be unmounted. A successful `stop` is then unreliable, so this raises for most agents.
+        `may_use_disk` means that the service's files may be on a disk that is now unmounted. A successful `stop` then
+        proves nothing, and counts as a failure. The agents in `DISKLESS_AGENTS` are exempt.
         """
         await self._open_sandbox()
         check_exit_code("stop", await self._call("stop"))
@@ -171,9 +171,9 @@ class OcfAgent(SandboxedService):
             raise ResourceFailed(f"{failure_message('monitor', monitor)}, although start had succeeded")
 
     async def _start(self) -> CallEnd:
-        """Call `start`, and return the result of a subsequent `monitor`.
+        """Call the agent's `start` action, and return the result of a subsequent `monitor`.
 
-        After a crash, stale files may say that the service is running. In that case, call `stop` first.
+        If the agent does not report the service as stopped, call `stop` first. A crash can leave such stale state.
         """
         probe = await self._probe()
         if probe.exit_code == OCF_ERR_INSTALLED:  # `stop` would fail too, and block the group on this node

@@ -99,7 +99,7 @@ def _read(path: Path, provider: str, size: int, mtime_ns: int) -> AgentMetadata:
 
 
 def parse_metadata(text: bytes, source: str) -> AgentMetadata:
-    """Parse the output of `meta-data`. Raises AgentLoadError, in which `source` names the agent."""
+    """Parse the XML from an agent's `meta-data` action. Raises AgentLoadError, which names `source`."""
     if len(text) > DEFAULT_MAX_OUTPUT_BYTES or b"<!ENTITY" in text:
         raise AgentLoadError(f"the metadata of {source} are too large, or define entities")
     try:

@@ -1,9 +1,9 @@
 """The resource types `ocf-replicated:PROVIDER:NAME`, which run an OCF agent as a promotable clone.
 
-Each node runs one replica, and one of the replicas is promoted. The agent controls replication, which has these limits:
+Each node runs one replica, and one of the replicas is promoted. OCF agents have these limitations:
 
-- Agents report only a promotion score, not a replication position. To avoid promoting a stale replica, Quorate also
-  records when each replica last replicated from a primary, and prefers the most recent.
+- Agents report only a promotion score, not a replication position. To avoid promoting a stale replica, Quorate prefers
+  the replica that replicated from a primary most recently.
 - Agents cannot disconnect a replica from the old primary. So a replica can still receive changes from the old primary
   until a new one is promoted.
 - Agents do not report which writes were acknowledged. So a failover can lose writes, and the administrator must
@@ -82,14 +82,14 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def probe(self) -> str:
-        """Return "" to report no stray service: a service that is already running here is this node's standby."""
+        """Always return "" (no unmanaged service found), because a running service counts as this node's standby."""
         return ""
 
     # ---------------------------------------------------------------- standby
 
     @override
     async def has_data(self) -> bool:
-        """Return False, because OCF agents cannot report if data exists. The group's first owner becomes primary."""
+        """Always return False, because an OCF agent cannot report whether the replica has data."""
         return False
 
     @override
@@ -130,12 +130,12 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def fits(self) -> bool:
-        """Return True, meaning that no rebuild is needed. The agent resyncs a replica itself, or blocks promotion."""
+        """Always return True: the cluster never needs to rebuild this replica, because the OCF agent resyncs it."""
         return True
 
     @override
     async def position(self) -> ReplicaPosition | None:
-        """Return the replica's rank, or None if not promotable. Ranks compare by recency, then promotion score."""
+        """Return this replica's rank in the election of a primary, or None if the replica cannot be promoted."""
         if self._monitor_task is None and not self._is_primary:
             await self._read_followed()  # before the first start, no replica has followed a primary
             return None if self._followed.until else ReplicaPosition(self.context.resource_id, (0, 0))

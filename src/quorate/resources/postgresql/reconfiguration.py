@@ -42,7 +42,7 @@ class _SavedState(Value, frozen=True, kw_only=True):
 
 
 def _for_start(settings: Settings) -> _ForStart:
-    """Return the properties that can pass validation and still make a start fail, such as `huge_pages=on`."""
+    """Return the properties that may prevent a start even if they are valid, such as `huge_pages=on`."""
     return settings.settings, settings.preload
 
 
@@ -151,7 +151,7 @@ class Reconfigurer:
                 self.problem = state.problem
 
     async def _save_state(self) -> None:
-        """Persist the state if it has changed. A failure must not stop the server."""
+        """Save the fallback settings to disk if they have changed. Disk errors are ignored."""
         state, file = _SavedState(started=self._started), self._file()
         if self.problem:
             state = replace(state, working=self._working, refused=self._tried, problem=self.problem)

@@ -76,7 +76,7 @@ class Postgresql(ReplicatedType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check that this node has the user and the required PostgreSQL version, and validate the settings."""
+        """Check that the database's OS user and the right PostgreSQL version exist here, and validate the settings."""
         settings = self.read_settings(Settings)
         try:
             programs = find_bindir(settings, data_version(settings))
@@ -203,7 +203,7 @@ class Postgresql(ReplicatedType):
         return self._sealed_at.data, used
 
     async def _discard_previous_data(self, primary: Replica) -> None:
-        """Discard local data that a restore or `replica adopt` has superseded, once the new primary responds."""
+        """Discard the local database if an administrator has replaced it on the primary, for example by a restore."""
         settings, other = self.read_settings(Settings), self._backups.adopter
         if await other.has_discarded_database(settings, self.given_up):
             self._server.settings = settings
@@ -276,7 +276,7 @@ class Postgresql(ReplicatedType):
 
     @property
     def _has_other_port(self) -> bool:
-        """True if the port has changed. The server must then restart, because all replicas need the same port."""
+        """True if the configured port differs from the port of the running server, which must then restart."""
         return self._server.settings.port != self.read_settings(Settings).port
 
     @override
@@ -461,9 +461,9 @@ class Postgresql(ReplicatedType):
         return position.order[0]
 
     async def _start_as(self, promotion: Promotion) -> int:
-        """Start a stopped server for a promotion, and return the timeline of its data.
+        """Start the stopped PostgreSQL server in preparation for a promotion. Return the timeline ID of its data.
 
-        Start as primary if the server already was the primary on timeline `promotion.generation`, else as standby.
+        The server starts as a standby, unless it has already been promoted to the timeline `promotion.generation`.
         """
         await self._directories.require_usable(await self._reload_settings())
         await self._server.require_unused(self._server.settings)
@@ -480,7 +480,7 @@ class Postgresql(ReplicatedType):
         return control.generation
 
     async def _promote(self, generation: int, previous: int) -> int:
-        """Promote the server, with commits still blocked. Return the LSN after a write on the new timeline."""
+        """Promote PostgreSQL to timeline `generation`, but keep clients blocked. Return an LSN on that timeline."""
         self._is_primary, self._is_standby, self._followed, self._primary_problem = True, False, None, ""
         self._history = HistoryArchiver(self.context, self._server, generation)
         if previous > generation:

@@ -50,7 +50,7 @@ _WRONG_IDENT: Final = re.compile(r"LOG: +((?:missing entry|invalid regular expre
 
 
 def dry_run_command(settings: Settings, server: Path) -> tuple[tuple[str, ...], dict[str, str]]:
-    """Return the argv and environment of a dry run. It must run as the server's user."""
+    """Return the argv and environment that test PostgreSQL's settings. Run the command as the database's OS user."""
     given = {name.lower(): value for name, value in settings.parameters.items()} | custom_tls_files(settings)
     files = {name: value for name, value in given.items() if re.fullmatch(r"ssl_\w+_(file|dir)", name) and value}
     values = _OVERRIDES | {name: str(Path(settings.data_directory, value)) for name, value in files.items()}
@@ -65,7 +65,7 @@ def dry_run_command(settings: Settings, server: Path) -> tuple[tuple[str, ...], 
 
 
 def static_settings_errors(settings: Settings) -> str:
-    """Return the errors in the settings that a dry run cannot detect, such as too few WAL senders, or "" if none."""
+    """Return the errors that a test start of PostgreSQL would miss, such as too few WAL senders, or "" if none."""
     given, faults = {name.lower(): value for name, value in settings.parameters.items()}, list[str]()
     for name, minimum in _MINIMUMS.items():
         if name in given and not (given[name].isdecimal() and int(given[name]) >= minimum):
@@ -99,7 +99,7 @@ def parse_dry_run(output: str) -> str:
 
 
 async def validate_properties(settings: Settings, server: Path) -> tuple[NodeCheck, ...]:
-    """Validate the properties with PostgreSQL and pgBackRest. Return () if the database's OS user is missing."""
+    """Test a resource's properties by running PostgreSQL and pgBackRest. Skip this if the OS user does not exist."""
     try:
         user = pwd.getpwnam(settings.user)
     except KeyError:

@@ -1,1 +1,1 @@
-"""The resource type Redis, with replicas on other nodes."""
+"""The resource type Redis: a Redis primary with replicas on other nodes."""

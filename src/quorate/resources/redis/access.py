@@ -48,7 +48,7 @@ def password_rules(*passwords: str) -> tuple[str, ...]:
 def acl_lines(
     clients: str, cluster: str, replicas: tuple[str, ...], *, clients_replicate: bool, client_functions: bool
 ) -> list[str]:
-    """Return the redis.conf lines that define the ACL users. `clients`, `cluster` and `replicas` are passwords."""
+    """Return the redis.conf lines that define the ACL users. The positional arguments are passwords."""
     allowed = (*ALLOWED_ADMIN_COMMANDS, *(REPLICATION_COMMANDS if clients_replicate else ()))
     denied = (*DENIED_COMMANDS, *(() if client_functions else FUNCTION_WRITE_COMMANDS))
     exceptions = (*(f"+{command}" for command in allowed), *(f"-{command}" for command in denied))

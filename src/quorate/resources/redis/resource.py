@@ -179,7 +179,7 @@ class Redis(ReplicatedType):
         return "master_link_status:up" in info or "master_sync_in_progress:1" in info
 
     async def _check_access(self, state: RedisState | None) -> None:
-        """Renew the credentials, and switch plaintext replication to TLS. Errors are recorded, not raised."""
+        """Renew Redis's credentials, and move replication to TLS if needed. Save any error for the status report."""
         server, primary = self._server, self._followed
         if primary is not None and await self._is_connected(state):
             self._connected_s = unfrozen_time_s()
@@ -207,7 +207,7 @@ class Redis(ReplicatedType):
 
     @override
     async def fits(self) -> bool:
-        """Return True if the replica needs no rebuild. Any data is enough, because Redis resyncs automatically."""
+        """Return True if the replica is running or has data. Redis can then resync it without a rebuild."""
         return self._server.running or await self._server.has_data()
 
     # ---------------------------------------------------------------- position
@@ -234,7 +234,7 @@ class Redis(ReplicatedType):
         return self._stopped_at
 
     async def _repaired_state(self) -> RedisState | None:
-        """Return the running server's state, after undoing client commands that would prevent a failover."""
+        """Undo client commands that would break a failover, such as REPLICAOF NO ONE. Return the server's state."""
         state = await self._server.state()
         if state is None and self._is_standby and self._followed is None:
             await self._server.kill_script()

@@ -121,7 +121,7 @@ class Server:
         return result.exit_code == 0
 
     async def needs_restart(self, wanted: Settings) -> bool:
-        """Return True if the running server must restart to use these properties and the current password."""
+        """Return True if applying the settings `wanted`, or a changed password, requires a restart of Redis."""
         own = self.settings
         differs = (own.port, own.tls_port, own.listen_addresses, own.settings, own.client_functions) != (
             wanted.port,
@@ -165,7 +165,7 @@ class Server:
         return fault and f"Redis {fault}"
 
     async def _prepare(self) -> bool:
-        """Check the binaries and the data directory. Return True if this dataset may replicate only over TLS."""
+        """Check Redis's TLS support and data directory before a start. Return True if replication must use TLS."""
         result = await self._call(shell_command(PRESTART_SCRIPT, self.settings.data_directory))
         if result.exit_code == EXIT_NO_TLS_SUPPORT:
             raise CannotComeOnlineHere(
@@ -250,7 +250,7 @@ class Server:
         self._credentials = current
 
     async def require_tls_replication(self) -> None:
-        """Permanently disable plaintext replication, as it exposes the clients' password. May raise CommandFailed."""
+        """Permanently disable replication without TLS, which exposes the password. May raise CommandFailed."""
         if self.is_secured:
             return
         if self.follows_plaintext:
@@ -263,9 +263,9 @@ class Server:
         self.is_secured = True
 
     async def follow(self, address: str | None, *, plaintext: bool = False) -> None:
-        """Replicate from the primary at `address`, or from none if that is None. May raise CommandFailed.
+        """Make this server a replica of the primary at `address`. None stops replication. May raise CommandFailed.
 
-        With `plaintext`, connect without TLS, for a primary that an older Quorate has started.
+        Set `plaintext` to connect without TLS, which a primary started by an older Quorate version requires.
         """
         assert self._credentials is not None
         if plaintext != self.follows_plaintext:
@@ -306,9 +306,9 @@ class Server:
         return parse_state(await self._run_client(("-h", address, *options, *READ_STATE_COMMAND), password))
 
     async def send(self, *command: str, secret: str = "") -> str:
-        """Send a command to this server, and return the reply. `secret` is a final argument that is kept out of argv.
+        """Send a command to Redis with redis-cli, and return the reply. Raise CommandFailed on an error or no reply.
 
-        Raise CommandFailed if there is no reply, or if it is an error.
+        `secret`, if given, is the command's last argument. It is passed on stdin, to keep it out of the process list.
         """
         options = ("-s", SOCKET_FILE, "--user", QUORATE_ACL_USER, *(("-x",) if secret else ()))
         return await self._run_client((*options, *command), self._own_password, secret)

@@ -1,11 +1,11 @@
 """Tracks how recent a Redis server's data is, so that the newest replica can be promoted.
 
 The replication offset resets on each restart, so Quorate stores a dataset id and two counters. The *generation*
-increases at each promotion. The *mark* increases about once a second while the data changes. A Redis function holds
-these values, because functions are persisted and replicated with the data, but survive `FLUSHALL`.
+increases at each promotion. The *mark* increases about once a second while the data changes. The values are embedded in
+a Lua function, because Redis persists and replicates functions, and `FLUSHALL` does not delete them.
 
-If a client deletes or replaces the function, the primary writes it again. Until then, a server without the function
-reports only a lower bound of its position, so it is never preferred to a newer replica.
+If a client deletes or replaces the function, the primary writes it again. Until then, the server reports a lower bound
+of its replication position, so that it is never preferred to a newer replica.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ class RedisState(LocalValue, kw_only=True):
         return self.data, self.generation, self.mark
 
     def is_valid_successor_of(self, previous: RedisState) -> bool:
-        """Return True if this is the same dataset at the same or a later version, or has a new replication ID."""
+        """Return False if the dataset id changed or the version fell, although the replication ID is unchanged."""
         return self.replid != previous.replid or (self.data == previous.data and self.stamp >= previous.stamp)
 
     def store_command(self) -> tuple[str, ...]:
@@ -93,10 +93,10 @@ def parse_state(text: str) -> RedisState | None:
 
 
 def estimate_deleted_state(details: str, known: RedisState | None, stored_identity: str) -> RedisState | None:
-    """Estimate a Redis server's state after a client has deleted the function in which Quorate stores that state.
+    """Estimate a Redis server's replication state after a client has deleted Quorate's Lua function.
 
-    The estimated position is a lower bound. Return None if the data may be lost too. `details` is the output of INFO,
-    `known` is the last valid state, and `stored_identity` is the dataset id saved in the data directory.
+    The estimated position is a lower bound. Return None if the server may also have lost its data. `details` is the
+    output of INFO, `known` is the last valid state, and `stored_identity` is the dataset id saved on disk.
     """
     state = parse_state(f"{known.data if known else stored_identity} 0 0\n{details}")
     if state is None or (state.is_replica and not state.aof_enabled):

@@ -93,8 +93,8 @@ def choose_resync(
     `source` is the primary's metadata. `has_failed` is True after an I/O error on the local disk, or an interrupted
     metadata reset. Raise CannotComeOnlineHere if the local disk is too small or must not be overwritten.
 
-    Choose a partial resync only if DRBD's bitmap covers every block that differs. DRBD's own choice is unsafe, because
-    DRBD trusts an incomplete bitmap.
+    A partial resync requires that DRBD's bitmap covers every block that differs. The choice is not left to DRBD, which
+    would trust an incomplete bitmap.
     """
     if content.usable_bytes < source.size_bytes:
         raise CannotComeOnlineHere(

@@ -42,11 +42,11 @@ class DrbdDevice(Protocol):
         ...
 
     async def prepare(self, identity: int, *, keeps_data: bool) -> None:
-        """Write `identity` to DRBD's metadata. Reset the metadata first unless `keeps_data`. DRBD must be down."""
+        """Write the data set's id to the metadata of a device that is down. Without `keeps_data`, reset the rest."""
         ...
 
     async def read_state(self) -> PersistedReplicaState:
-        """Read the replica's state file. Return "failed" if the backing disk has had an I/O error."""
+        """Return the replica's state as saved on the system disk, or "failed" after a backing disk I/O error."""
         ...
 
     async def write_state(self, state: PersistedReplicaState) -> None:

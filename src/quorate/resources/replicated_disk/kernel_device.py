@@ -331,7 +331,7 @@ async def _on_disk(work: Callable[[str], T], disk: str) -> T:
 
 
 def _read_size_and_metadata(disk: str, flags: int = 0) -> DiskContent:
-    """Read the size and metadata with O_DIRECT. DRBD bypasses the page cache, which can therefore be stale."""
+    """Read a disk's size and DRBD metadata. Use O_DIRECT, because DRBD's writes bypass the page cache."""
     opened = os.open(disk, os.O_RDONLY | os.O_DIRECT | os.O_CLOEXEC | flags)
     try:
         os.posix_fadvise(opened, 0, 0, os.POSIX_FADV_DONTNEED)

@@ -74,5 +74,5 @@ class Settings(msgspec.Struct, frozen=True):
     disk_timeout_ms: int
 
     def takes_over_from(self, node: str) -> bool:
-        """Return True if the property `take_over_from` selects `node` as the source of existing DRBD data."""
+        """Return True if the property `take_over_from` names `node` as the node with the existing DRBD data."""
         return (self.take_over_from or "").casefold() == node.casefold()

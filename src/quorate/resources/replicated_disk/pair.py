@@ -44,7 +44,7 @@ class PairState(Value, frozen=True, kw_only=True):
     invitation: ConnectionOffer | None = None
 
     def position_of(self, address: str, recorded: DiskPosition, *, has_diverged: bool) -> DiskPosition:
-        """Return the position of the DRBD replica at `address`. The highest position wins a failover.
+        """Return how up to date the DRBD replica at `address` is. A failover promotes the highest position.
 
         `recorded` is the position that the replica saved when it was last primary. `has_diverged` is True if the
         replica has blocks that its peer lacks. A standby with such blocks outranks the primary, because only a failure

@@ -84,7 +84,7 @@ class DiskReplica(ReplicatedType):
     def must_start_alone(self) -> bool:
         """Return True if this replica must be promoted without waiting for its peer, which needs a resync.
 
-        The peer always needs a resync, unless the last primary stopped cleanly while both disks were in sync.
+        The result is False only if the last primary stopped cleanly while both disks were in sync.
         """
         return self._must_start_alone
 
@@ -94,10 +94,9 @@ class DiskReplica(ReplicatedType):
         return self._problem or self.device.disk_hang()
 
     async def _status_of_primary(self) -> DrbdStatus:
-        """Return the primary's DRBD status. If the device or disk is broken, report that and raise ResourceFailed.
+        """Return the primary's DRBD status. Report and raise ResourceFailed if the local device or disk is broken.
 
-        Without the exception, the caller would report the standby as lost. The cluster would then mark the standby as
-        out of sync, and could not fail over to it.
+        Raising keeps the caller from blaming the standby. A standby that is marked as out of sync cannot take over.
         """
         status, hang = self.device.status(), self.device.disk_hang()
         if hang and status is not None and status.is_in_sync and not self._is_standalone:  # the standby has every write

@@ -46,7 +46,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def has_data(self) -> bool:
-        """Return True if the local disk is initialized, or `take_over_from` selects this node's existing data."""
+        """Return True if the disk is initialized, or the property `take_over_from` names this node as data source."""
         is_named = self.read_settings(Settings).takes_over_from(self.context.node)
         return is_named or isinstance(await self.device.read_state(), tuple)
 
@@ -128,7 +128,7 @@ class ReplicatedDisk(DiskStandby):
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
-        """Require the standby to confirm each write, unless `copies` is 0. Return the primary's position."""
+        """Make writes wait for the standby if `copies` is above 0. Return the primary's replication position."""
         status = await self._status_of_primary()
         assert self._primary_position is not None
         self._allow_standalone(not copies)
@@ -156,7 +156,7 @@ class ReplicatedDisk(DiskStandby):
         return {}
 
     async def _record_standby(self, peer: Replica, *, is_in_sync: bool) -> Mapping[str, tuple[int, ...]]:
-        """Withdraw the DRBD connection offer. If the standby is in sync, store and return its position."""
+        """Stop offering the standby a new DRBD connection. If it is in sync, store and return its position."""
         assert self._primary_position is not None
         if not is_in_sync:
             await self._write_pair(replace(self._pair or PairState(), invitation=None))

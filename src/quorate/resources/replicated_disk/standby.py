@@ -29,19 +29,19 @@ class DiskStandby(DiskReplica):
 
     @override
     async def seal(self) -> None:
-        """Drop the DRBD connection, so that no more writes arrive. A primary that was connected suspends I/O."""
+        """Disconnect DRBD, so that this standby receives no more writes. The primary then suspends I/O."""
         self._primary = self._offer = None
         await self.device.disconnect()
 
     @override
     async def stand_by(self, primary: Replica | None) -> None:
-        """Stay connected to `primary`, or connect if no resync is needed. Disconnect if `primary` is None."""
+        """Connect to `primary` unless that requires a resync. Disconnect if `primary` is None."""
         self._primary, self._is_rebuilt = primary, False
         await (self._follow() if primary is not None else self.seal())
 
     @override
     async def fits(self) -> bool:
-        """Return False if this standby needs a resync: its disk is stale, or it has missed writes."""
+        """Return True if this standby can follow the primary without a resync."""
         if self._is_rebuilt:  # the cluster must learn of each rebuild before it orders the next one
             self._is_rebuilt = False
             return True

@@ -145,7 +145,7 @@ class FileShare(SandboxedService):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the file server responds. Without the virtual IP, only check that the server listens."""
+        """Check that the file server listens and, if this node has the share's virtual IP, answers a request."""
         if self._sandbox is None:
             return False
         if not self._sandbox.running:

@@ -200,9 +200,9 @@ class FileSystem(ResourceType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the file system is mounted and writable. Otherwise raise ResourceFailed.
+        """Return True if the file system is healthy. Otherwise raise ResourceFailed.
 
-        Also check the server of a network file system, and the SCSI reservation of a disk.
+        It must be mounted and writable. A file server must respond, and a reserved disk must still be reserved.
         """
         settings = self.read_settings(Settings)
         if problem := await self._problem():

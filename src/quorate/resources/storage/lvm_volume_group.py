@@ -209,10 +209,7 @@ class LvmVolumeGroup(ResourceType):
 
     @override
     async def terminate(self) -> None:
-        """Deactivate the logical volumes.
-
-        If the node has lost its lease, it may not run LVM commands. The volumes then stay active, but unused.
-        """
+        """Deactivate the logical volumes. If the node has lost its lease, they stay active but unused."""
         try:
             await self.offline()
         except HoldRefused:
@@ -220,7 +217,7 @@ class LvmVolumeGroup(ResourceType):
 
     @override
     async def looks_alive(self) -> bool:
-        """Return True if the volume group is activated, and this node still holds its disks' SCSI reservations."""
+        """Return True if the volume group is active and this node still holds the SCSI reservations."""
         for disk in self._disks:
             if problem := await self.context.reservations.fault(disk):
                 self.context.log(problem, level="warning")

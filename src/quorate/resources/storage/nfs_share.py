@@ -142,10 +142,10 @@ def _flusher_setting() -> str:
 
 
 def _bind_setting(address: str) -> str:
-    """Return the nfs-ganesha config line that binds the server to `address`, or "" for all addresses.
+    """Return the nfs-ganesha config line that binds the server to `address`, or "" if `address` is empty.
 
-    If the kernel has IPv6, nfs-ganesha needs an IPv4 address in IPv4-mapped IPv6 form. That form works only if the node
-    has at least one IPv6 address.
+    If the kernel supports IPv6, nfs-ganesha needs IPv4 addresses written as `::ffff:a.b.c.d`. Raise
+    CannotComeOnlineHere if that notation cannot be used because the node has no IPv6 address.
     """
     if not address:
         return ""

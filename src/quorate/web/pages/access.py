@@ -53,7 +53,7 @@ _DEFAULTS: Final = NewFenceDevice(name="", agent="", plugs={})
 
 
 def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
-    """Return the dialog that sets a user's password and role. Without a name, it adds a user."""
+    """Return the dialog that sets a user's password and role, or that adds a user if `name` is empty."""
     who, role, password = name or form.get("name", "").strip(), form.get("role", role), form.get("password", "")
     return Dialog(
         title="Change {}" if name else "Add a user",
@@ -208,7 +208,7 @@ def _changed_options(wanted: NewFenceDevice, before: NewFenceDevice | FenceDevic
 
 
 def _parse_parameters(text: str) -> tuple[dict[str, str], tuple[Problem, ...]]:
-    """Parse fence agent parameters (NAME=VALUE). Reject secret ones, which have their own form field."""
+    """Parse fence agent parameters (NAME=VALUE). Report secrets as errors, because they belong in another field."""
     try:
         words = shlex.split(text)
     except ValueError:  # the user is still typing a quoted value

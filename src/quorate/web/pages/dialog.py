@@ -171,8 +171,7 @@ def _undo_dialog_path(kind: ObjectKind, name: str, verb: str, action: Action, su
 def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
     """Return the dialog for an action on several groups, or None if the action or selection is invalid.
 
-    The form field `group` lists the groups. To undo a move (`move-back`), the field `to` lists each group's target
-    node.
+    The form field `group` lists the groups. For the action `move-back`, the field `to` lists one node per group.
     """
     names, is_back = tuple(filter(None, form.get("group", "").split(","))), verb == MOVE_BACK_ACTION
     verb = "move" if is_back else verb
@@ -240,12 +239,12 @@ def setting_field_texts(kind: str, known: Sequence[PropertyView], form: Form) ->
 
 
 def changed_settings(kind: str, known: Sequence[PropertyView], texts: Mapping[str, str]) -> dict[str, str]:
-    """Return the form inputs (`texts`) of those settings that the user has changed."""
+    """Return the entries of `texts`, the user's form input, that differ from the settings' current values."""
     return {one.name: texts[one.name] for one in known if texts[one.name] != format_setting(kind, one.name, one.value)}
 
 
 def setting_field(kind: str, known: PropertyView, text: str) -> FormField:
-    """Return the form field for the setting `known`, filled with `text`."""
+    """Return the form field that edits one setting. `known` describes the setting; `text` prefills the field."""
     definition, low, high = setting_definition(kind, known.name), known.minimum, known.maximum
     named = tuple(word for _, word in definition.named_numbers) if definition is not None else ()
     choices, limits = known.choices or (("yes", "no") if known.kind == "boolean" else ()), ""

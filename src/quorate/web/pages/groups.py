@@ -100,8 +100,8 @@ def group_list_page(
 ) -> GroupListPage:
     """Return one page of the groups whose name, owner, state, address or resource type contains `text`.
 
-    `shown` is a filter: `unserved` for down groups, `at-risk`, `moved`, or "" for all. `after` is the pagination
-    cursor.
+    `shown` selects a category: "unserved" (down), "at-risk", "moved", or "" for all. The page starts after the group
+    named `after`.
     """
     risky = groups_at_risk(summary)
     next_nodes = failover_targets(summary.forecast)

@@ -81,7 +81,7 @@ def log_excerpt(clock: DisplayClock, resource: ResourceView, found: ResourceLog 
 
 
 def find_failed_resource(resources: Iterable[ResourceView]) -> ResourceView | None:
-    """Return a resource that is unable to stop, or else a failed one that should be online, or None."""
+    """Return a resource that failed to stop or should be online but has failed, preferring the former; else None."""
     failed = (one for one in resources if one.last_failure and one.state != "online")
     stuck = (one for one in resources if one.state == "unable_to_stop")
     return next(stuck, None) or next((one for one in failed if one.desired_state == "online"), None)

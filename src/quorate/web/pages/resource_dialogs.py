@@ -149,7 +149,7 @@ def _node_text(current: Mapping[str, PropertyValue]) -> str:
 def _changed_node_values(
     chosen: TypeView | None, text: str, current: Mapping[str, PropertyValue]
 ) -> dict[str, PropertyValue]:
-    """Parse the per-node overrides (NAME@NODE=VALUE) in `text`. Return the changes; None means removed."""
+    """Return the NAME@NODE=VALUE overrides in `text` that differ from `current`. None marks a removed one."""
     try:
         words = shlex.split(text)
     except ValueError:  # the user is still typing a quoted value

@@ -292,7 +292,7 @@ def destroy(session: Session, yes: bool) -> None:
 def report_shutdown_and_exit(session: Session, changed: ChangeResponse, done: str, begun: str) -> NoReturn:
     """Report the result of stopping or destroying the cluster, and exit.
 
-    With --wait, first poll until the node that served the request has stopped, because it cannot report that itself.
+    With --wait, first poll until the contacted node has stopped, because a node cannot report its own shutdown.
     """
     if session.wait_s is None or changed.outcome == "pending":
         session.finish(changed, done, begun)

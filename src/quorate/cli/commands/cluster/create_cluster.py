@@ -152,7 +152,7 @@ def _create_locally(session: Session, options: SetupOptions) -> None:
             echo_progress_line(f"{progress.percent:3} %  {progress.phase}: done")
 
     def with_local_addresses(networks: Mapping[str, str]) -> dict[str, str]:
-        """Replace each subnet in `networks` with this machine's address in that subnet, if it has one."""
+        """Replace each subnet in `networks` with this machine's address in it. Keep subnets without one."""
         in_subnet = {str(ipaddress.ip_interface(one).network): one for one in reversed(reachable_cidrs())}
         return {name: in_subnet.get(given, given) for name, given in networks.items()}
 

@@ -136,7 +136,7 @@ def _parse_time(text: str) -> float:
 
 
 def _print_recovery_target(target: RestoreTarget, plan: DatabaseJobStatus, archived_s: float) -> None:
-    """Print the restore's recovery target. `archived_s` is the time of the primary's WAL archiving, or 0."""
+    """Print where the restore will end. `archived_s` is when the primary archived its last commits, or 0."""
     if target.name:
         echo(f"The restore ends at the restore point {target.name}.")
     elif target.time_s:

@@ -168,7 +168,7 @@ def validate(
 
 
 def _has_endpoints(endpoint: str) -> bool:
-    """Return True if a cluster endpoint is known. Raise NoConnection if the cluster is ambiguous."""
+    """Return True if the CLI knows a cluster to connect to. Raise NoConnection if it cannot tell which to use."""
     try:
         return bool(find_endpoints(endpoint))
     except NoConnection as failure:
@@ -178,7 +178,7 @@ def _has_endpoints(endpoint: str) -> bool:
 
 
 def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[RunningCluster, tuple[str, ...]]:
-    """Return the running cluster, and the paths that a new node needs: `storage` plus any quorum storage."""
+    """Return the running cluster, and the shared paths to test: those in `storage`, plus the quorum storage."""
     file_paths = FilePaths.from_environment()
     try:
         key = file_paths.heartbeat_key.read_bytes()[:MAC_KEY_BYTES]

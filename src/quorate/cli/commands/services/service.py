@@ -176,7 +176,7 @@ def add(
 
 
 def _select_template(given: Mapping[str, str | bool]) -> tuple[ServiceTemplate, dict[str, str]]:
-    """Return the service template that the `given` options select, and the template's inputs. May raise Refused."""
+    """Return the service template that the options of `quorate add` select, and its inputs. May raise Refused."""
     chosen = [kind for kind in SERVICE_TEMPLATE_OPTIONS if f"--{kind}" in given]
     chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
     if len(chosen) != 1:

@@ -69,9 +69,9 @@ class Coordinator:
         self.next_check_s = self._next_maintenance_end_s = None
 
     def assign(self, touched: set[str]) -> tuple[CommitRequest | None, list[AssignmentDecided], set[str]]:
-        """Decide on which nodes the changed groups run. `touched` holds the IDs of these groups.
+        """Decide on which node each group in `touched` runs. `touched` holds the IDs of the changed groups.
 
-        Return a tuple: the etcd transaction or None, the new assignments, and the groups to check again.
+        Return the etcd transaction (or None), the new assignments, and the IDs of the groups to check again.
         """
         view, wall_s = self._view, self._wall_s()
         coordinator = view.authority.coordinator
@@ -125,10 +125,9 @@ class _Transaction:
         self._size_bytes = 0
 
     def add(self, decision: Decision, placement_state: PlacementState) -> bool:
-        """Add a group's new assignment to the transaction. Return True if there is room for more.
+        """Add a group's new assignment to the etcd transaction. Return False if the transaction is now full.
 
-        The transaction will fail if the old assignment or an involved node's membership has changed (design §4 rule
-        14).
+        The commit fails if the group's assignment or an involved node's membership has changed (design §4, rule 14).
         """
         made, view = decision.assignment, self._view
         key = keys.ASSIGNMENT + made.group
@@ -158,9 +157,9 @@ class _Transaction:
         return has_room and self._size_bytes < MAX_BYTES_PER_COMMIT
 
     def _guard_incompatible(self, placement_state: PlacementState, made: Assignment) -> None:
-        """Make the transaction fail if a concurrent request to start a group could violate anti-affinity.
+        """Make the transaction fail if someone concurrently starts a group whose anti-affinity conflicts with `made`.
 
-        Only desired states are compared, because `keys.ASSIGNMENT_WRITE_GUARD` already detects changed placements.
+        `made` is the new assignment. The added guards compare the groups' desired states.
         """
         view = self._view
         if made.phase != "run":

@@ -268,7 +268,7 @@ class LocalGroupManager:
             run.inherit_durations(last_durations(self._view, run.group))
 
     def _unreported_host(self, spec: ResourceSpec) -> str:
-        """Return the name of the resource's dedicated host process if its first report is still missing, or ""."""
+        """Return the name of the resource's dedicated host process until that process has reported; then ""."""
         own = dedicated_host_name(spec)
         needed = resource_host_name(spec) != SHARED_HOST_NAME or own in self.dedicated_hosts
         return own if needed and not self.dedicated_hosts.get(own, False) else ""

@@ -145,7 +145,7 @@ class DaemonStateMachine:
     def on_full_read(self, position: StorePosition, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
         """Load a full read of etcd into the cache. If `sent_at` is given, the read also renews the lease.
 
-        In a single-node cluster, a restarted daemon's lease could expire before a second read (design §4, rule 3).
+        A separate renewal could come too late for a restarted daemon in a single-node cluster (design §4, rule 3).
         """
         items = tuple(items)
         self.view.reset(position, items)
@@ -265,8 +265,8 @@ class DaemonStateMachine:
     def on_command_not_sent(self, spec: ResourceSpec, why: str) -> None:
         """Record that a delayed command to start a resource was dropped.
 
-        `why` is an error message or "". With an error, the resource is marked as failed, otherwise as offline. A
-        resource in an unknown state is left unchanged.
+        Mark the resource as failed if `why` has an error message, or as offline if `why` is "". Do nothing if the
+        resource's state is unknown.
         """
         run = self.runs.get(spec.group)
         resource_run = run.resources.get(spec.id) if run is not None else None
@@ -362,7 +362,7 @@ class DaemonStateMachine:
         return self._due
 
     def needs_step(self, now: float) -> bool:
-        """Return False if `step` can be skipped: the daemon is idle, its inputs are unchanged, and no timer is due."""
+        """Return True if `step` must run now: an input has changed, a timer is due, or the daemon is not idle."""
         report = self.sentinel_report
         if report is None or self._settled is None:
             return True
@@ -387,7 +387,7 @@ class DaemonStateMachine:
         )
 
     def _needs_no_action_for(self, node: int) -> bool:
-        """Return True if `node`'s membership needs no action here. Only the coordinator admits or expels peers."""
+        """Return True if this node need not admit, suspect or expel `node` now."""
         authority = self.view.authority
         if authority.coordinator and len({self.node, node, authority.coordinator.record.node}) == 3:
             return True
@@ -447,7 +447,7 @@ class DaemonStateMachine:
                 self._send(request)
 
     def _has_turn_for_paths(self, report: SentinelReport, busy: frozenset[purposes.Purpose], now: float) -> bool:
-        """Return True if this node may write its connectivity status now: it is due, and the lease is safe."""
+        """Return True if this node's connectivity report is due, and writing it cannot delay a lease renewal."""
         timings = self.membership.timings_in_use
         if now < self._suspected_at + timings.declaration_wait_s:
             self._paths_due_at = now  # the coordinator needs the paths to resolve a partition
@@ -484,7 +484,7 @@ class DaemonStateMachine:
                 self._send(request)
 
     def _in_order(self, groups: set[str]) -> list[str]:
-        """Sort groups in start order: the core group first, then by priority. The order is deterministic."""
+        """Sort groups in start order: first the group with the cluster's virtual IP, then by priority."""
         known = self.view.groups
         return sorted(groups, key=lambda g: known[g].record.start_rank if g in known else (True, 0, g))
 

@@ -28,7 +28,7 @@ def build_software_status_write(view: ClusterView, node: int, ours: SoftwareInfo
 
 
 def build_watchdog_status_write(view: ClusterView, node: int, incarnation: str, armed_s: float) -> CommitRequest | None:
-    """Build the transaction that publishes this node's watchdog timeout, or None if unarmed or unchanged."""
+    """Build the transaction that publishes this node's watchdog timeout; None if it is unchanged or `armed_s` is 0."""
     ours = WatchdogStatus(incarnation=incarnation, timeout_s=armed_s)
     return _status_request(view, node, "watchdog", view.watchdogs.get(node), ours) if armed_s else None
 
@@ -45,9 +45,9 @@ def build_connectivity_write(
     not_hearing_us: frozenset[int],
     duplicate_nodes: tuple[int, ...],
 ) -> CommitRequest | None:
-    """Build the transaction that publishes which peers this node hears on each network, or return None.
+    """Build the transaction that publishes whose heartbeats this node receives on each network.
 
-    None means that no write is needed. `not_hearing_us` holds the peers that this node hears, but that do not hear it.
+    Return None if no write is needed. `not_hearing_us` are the peers that do not receive this node's heartbeats.
     """
     member = view.authority.members.get(node)
     networks = {known.record.name: known.record.id for known in view.networks.values()}

@@ -81,7 +81,7 @@ class ReplicaManager:
         """Until when the primaries wait for replicas to reconnect, in seconds since boot."""
 
     def on_resume(self, now: float, frozen: Collection[str]) -> None:
-        """Record that the node has regained its lease. Only replicas of the `frozen` groups have survived."""
+        """Record that the node has regained its lease. Replicas outside the `frozen` groups were killed."""
         self._reconnect_until = now + STANDBY_RECONNECT_GRACE_S
         for resource in list(self._steps):
             known = self._view.resources.get(resource)
@@ -89,7 +89,7 @@ class ReplicaManager:
                 del self._steps[resource]
 
     def reconnect_deadline(self, now: float) -> float | None:
-        """Return the end of the grace period for standbys to reconnect after a lease loss, or None if over."""
+        """Return until when standbys may reconnect after this node's lease loss; None after that time."""
         return self._reconnect_until if now < self._reconnect_until else None
 
     def on_report(self, resource: str, state: ReplicaState) -> None:
@@ -284,14 +284,14 @@ class ReplicaManager:
     def _record_for_start(
         self, spec: ResourceSpec, record: ReplicationRecord, state: ReplicaState
     ) -> ReplicationRecord:
-        """Return the replication record for the primary's start, without standbys that are down or not following."""
+        """Return the replication record for starting the primary, with unavailable standbys removed."""
         if record.durability[-1].primary != self._node:
             return record
         available = () if state.is_not_followed else self._view.authority.up()
         return record_before_promotion(record, durability_policy_of(self._view, spec), available)
 
     def _has_reported(self, resource: str, data: str) -> bool:
-        """Return True if etcd records that this node has an intact replica with the data identity `data`."""
+        """Return True if etcd records that this node has an intact replica of the data set `data`."""
         known = self._view.replicas.get(resource, {}).get(self._node)
         return known is not None and known.record.is_intact(data)
 
@@ -305,7 +305,7 @@ class ReplicaManager:
     ) -> Mapping[int, ReplicationPosition]:
         """Return the replication positions of the primary's in-sync standbys, by node.
 
-        A standby that is being removed stays in the result until all the other standbys are in sync.
+        A standby on a node that should no longer have a replica is included until all other standbys are in sync.
         """
         # A resync can finish before its node has recorded that. If the primary were lost then, it could not take over.
         statuses = replica_statuses(self._view, spec.id)
@@ -319,7 +319,7 @@ class ReplicaManager:
     # ---------------------------------------------------------------- the store
 
     def _record_request(self, spec: ResourceSpec, record: ReplicationRecord) -> CommitRequest:
-        """Build the write of a replication record. It fails after a reassignment or membership change."""
+        """Build the etcd write of `record`. It fails if the group is reassigned or this node is suspected."""
         view, key, place = self._view, keys.REPLICATION + spec.id, keys.ASSIGNMENT + spec.group
         guards = (
             KeyUnchanged(keys.member_key(self._node), view.authority.members[self._node].revision),
@@ -329,7 +329,7 @@ class ReplicaManager:
         return CommitRequest(purposes.ReportReplica(spec.id), guards, (Put(key, encode(record)),))
 
     def on_outcome(self, resource: str, request: CommitRequest, outcome: Outcome) -> None:
-        """Handle the result of a replication write, and note whether it marked the local replica as out of sync."""
+        """Handle the result of writing a replica's status or a replication record to etcd."""
         known = self._view.resources.get(resource)
         if known is None:
             return

@@ -1,4 +1,4 @@
-"""Replace a PostgreSQL resource's data with a restored or supplied directory, and discard outdated replicas."""
+"""Replace a PostgreSQL resource's data directory with a restored backup, or with an administrator's own copy."""
 
 from __future__ import annotations
 
@@ -105,10 +105,9 @@ class DataDirectoryReplacer:
         return await self.run_io(work)
 
     async def adopt(self, settings: Settings, adoption: Adoption) -> int:
-        """Move the administrator's directory into place as the data directory. Return the highest timeline used.
+        """Make the directory that the administrator chose the data directory. Return the highest timeline ID so far.
 
-        The server must be stopped. The previous data is kept in a sibling directory. After a crash, it is safe to call
-        this again.
+        The server must be stopped. The previous data is kept in a sibling directory. The call is safe to repeat.
         """
         data = settings.data_directory
         directory, current = adoption.folder or data, await self.origin(data)
@@ -126,7 +125,7 @@ class DataDirectoryReplacer:
         return used
 
     async def has_discarded_database(self, settings: Settings, given_up: Collection[str]) -> bool:
-        """Return True if the data directory's system identifier is one of the discarded identifiers in `given_up`."""
+        """Return True if the local database's system identifier is in `given_up`, the list of replaced databases."""
         return bool(given_up) and await self.run_io(lambda: read_system_id(settings.data_directory)) in given_up
 
     async def discard(self, settings: Settings) -> None:

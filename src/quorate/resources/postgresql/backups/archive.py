@@ -81,7 +81,7 @@ async def _has_same_branch(
 
 
 async def archive_history_files(repository: Repository, database: StanzaDatabase, wal: WalState, first: int) -> None:
-    """Archive the missing history files from timeline `first` on. PostgreSQL never archives a file twice."""
+    """Add the missing timeline history files to the WAL archive, starting with timeline `first`."""
     archived = await repository.list_archive(database)
     for timeline in range(max(first, 2), wal.history.timeline + 1):
         if history_file_name(timeline) not in archived:
@@ -89,7 +89,7 @@ async def archive_history_files(repository: Repository, database: StanzaDatabase
 
 
 async def archive_missing_segments(repository: Repository, wal: WalState, backup: Backup) -> list[str]:
-    """Archive the WAL segments after `backup` that the archive lacks. Return the names of those that are lost."""
+    """Archive the missing WAL segments since `backup`. Return the names of those that no longer exist."""
     lost = list[str]()
     needed = (
         name for name in wal.history.segments(backup.begin, wal.flush_lsn, wal.segment_bytes) if name not in wal.waiting

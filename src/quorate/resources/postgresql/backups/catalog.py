@@ -56,7 +56,7 @@ class TimelineHistory(LocalValue):
         return self.start_lsn(timeline) <= backup.end <= end
 
     def start_lsn(self, timeline: int) -> int:
-        """Return the LSN at which this timeline or one of its ancestors starts."""
+        """Return the LSN at which `timeline` starts. It must be this timeline or an ancestor."""
         return max((end for ancestors, end in self.ancestors.items() if ancestors < timeline), default=0)
 
     def segments(self, start_lsn: int, end: int, segment_bytes: int) -> Iterator[str]:

@@ -28,7 +28,7 @@ class JobRunner:
         return name in self._states
 
     def running(self, *actions: str) -> list[asyncio.Task[None]]:
-        """Return the tasks of the jobs with these actions, or of all jobs."""
+        """Return the tasks of the running jobs whose action is in `actions`. With no arguments, return all."""
         return [task for task, action in self._tasks.items() if action in actions or not actions]
 
     async def start(self, name: str, action: str, work: Callable[[], Awaitable[DatabaseJobStatus]]) -> None:
@@ -48,7 +48,7 @@ class JobRunner:
     def state(self, name: str) -> DatabaseJobStatus:
         """Return a job's progress or result. Raise ResourceFailed if the job has failed.
 
-        A failure is raised, not returned, because the resource host masks secrets only in exception messages.
+        A failure is raised rather than returned, because secrets are masked only in exception messages.
         """
         if name in self._failures:
             raise ResourceFailed(self._failures[name])
@@ -67,7 +67,7 @@ class JobRunner:
 
 
 async def cancel_tasks(*tasks: asyncio.Task[object]) -> None:
-    """Cancel tasks, and wait only briefly, so that a program stuck on a network share cannot delay a failover."""
+    """Cancel tasks and wait up to `JOB_CANCEL_TIMEOUT_S`. The timeout keeps a hung task from delaying a failover."""
     for task in tasks:
         task.cancel()
     if tasks:

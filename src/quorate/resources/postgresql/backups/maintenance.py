@@ -105,7 +105,7 @@ class RepositoryMaintainer:
         return unfrozen_time_s() >= self._check_due_s or (self.is_writer and needs_backup)
 
     async def maintain(self, wanted: str = "") -> BackupCatalog:
-        """Check the repository, take any due backup, and return the catalog. `wanted` forces a backup of that type."""
+        """Check the repository, take any due backup, and return the catalog. `wanted` forces a `full` or `incr` one."""
         async with self._backup_lock:
             known_loss = self._record.value.loss if self._record.value is not None else ""
             catalog = await self.check()
@@ -218,10 +218,10 @@ class RepositoryMaintainer:
     async def _check_additional(
         self, record: BackupRecord, wal: WalState, origin: DataOrigin, *, take_over: bool, is_new: bool
     ) -> None:
-        """Raise unless this resource may write to repo2, repo3 and so on. pgBackRest archives WAL to all of them.
+        """Raise ResourceFailed unless this resource may write to pgBackRest's additional repositories (repo2 etc.).
 
-        A repository that looks empty may be an unmounted share. So initialize one only if `take_over` is set, or if
-        `is_new` says that repo1 is empty too.
+        An empty repository may really be an unmounted share. So it is initialized only on an administrator's request
+        (`take_over`), or together with the first repository (`is_new`).
         """
         empty = 0
         for further in self._repository.additional_repositories():
@@ -253,7 +253,7 @@ class RepositoryMaintainer:
             self.is_writer = False
 
     async def _become_reader(self, writer: str) -> None:
-        """Stop archiving WAL. `writer` names the repository's owner, or is "" if it holds a different database."""
+        """Stop archiving WAL, because the backup repository belongs to `writer`, or to an unrelated database if ""."""
         self.is_writer, self._is_gapless, self.backups = False, False, []
         other = (
             f"{writer} writes to the repository; that is right for a rehearsal. Only if this database replaces it, "
@@ -339,7 +339,7 @@ class RepositoryMaintainer:
         await self._update_record(only_reads=False, timeline=wal.history.timeline)
 
     async def _complete_archive(self, catalog: BackupCatalog, wal: WalState) -> None:
-        """Archive missing WAL files. Then record the newest backup as usable, unless WAL after that backup is lost."""
+        """Archive any missing WAL files. If no gap remains after the newest backup, record that backup as usable."""
         first = min((one.info.timeline for one in self.backups), default=wal.history.timeline)
         await archive_history_files(self._repository, catalog.databases[-1], wal, first)
         if self.backups:

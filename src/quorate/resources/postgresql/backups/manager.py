@@ -55,7 +55,7 @@ STANDBY_REPO_CHECK_INTERVAL_S: Final = 300.0
 
 
 def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> bool:
-    """Return True if a scheduled test restore of the backup is due, and has not been attempted recently."""
+    """Return True if a scheduled test restore of the backup is due, or if a failed one should be retried."""
     if not schedule or (due_s := last_scheduled_time_s(schedule, wall_s)) <= record.verified_s:
         return False
     tried_s = max(record.verify_began_s, record.verify_failed_s)
@@ -137,7 +137,7 @@ class BackupManager:
         return self._work is None or self._work.done()
 
     async def poll_as_standby(self) -> None:
-        """On a standby, start the periodic check of the backup repository, if it is due and the server runs."""
+        """On a standby, start a background check that the backup repository is usable, if such a check is due."""
         if self._settings().backup_options and self._is_idle and unfrozen_time_s() >= self._due_s:
             try:
                 if runs := self._server.running:
@@ -157,7 +157,7 @@ class BackupManager:
                 await self._restores.clean_up()
 
     async def poll_as_primary(self) -> None:
-        """Start any backup work that is due on a primary."""
+        """On a primary, start a backup or a check of the backup repository in the background, if one is due."""
         if not self._settings().backup_options:
             return await self._stop_work()
         try:
@@ -323,7 +323,7 @@ class BackupManager:
         return DatabaseJobStatus(backups=tuple(one.info for one in catalog.backups))
 
     async def _archive(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
-        """Archive all committed WAL. Do nothing on a standby, or if this resource never wrote to the repository."""
+        """Make the primary archive all committed WAL, if this resource writes to the backup repository."""
         if not self._is_primary or self._trouble == RESTART_REQUIRED_MESSAGE:
             return DatabaseJobStatus()
         self._jobs.set_progress(request.id, "archiving the newest commits")

@@ -35,7 +35,7 @@ def repository_writer_name(writer: RepositoryWriter | None) -> str:
 
 
 def stanza_matches_database(catalog: BackupCatalog, system_id: str, origin: DataOrigin) -> bool:
-    """Return True if the pgBackRest stanza is empty, or holds this database or one that this database replaced."""
+    """Return True if the pgBackRest stanza is empty, or belongs to this database or one of its predecessors."""
     return not catalog.databases or catalog.databases[-1].system_id in {system_id, *origin.given_up}
 
 
@@ -71,7 +71,7 @@ def has_other_writer(record: BackupRecord, writer: RepositoryWriter | None) -> b
 def max_restore_timeline(record: BackupRecord, writer: RepositoryWriter | None, cluster_timeline: int) -> int:
     """Return the highest timeline that a restore may follow by default, or 0 if it is unknown.
 
-    `cluster_timeline`, the replicas' current timeline, is the fallback for Quorate 1.0.0, which recorded no timelines.
+    `cluster_timeline` is the replicas' current timeline. It is needed because Quorate 1.0.0 recorded no timelines.
     """
     recorded = writer.timeline if writer is not None else 0
     if has_other_writer(record, writer):

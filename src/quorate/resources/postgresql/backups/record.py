@@ -16,7 +16,7 @@ from quorate.sdk.stored_values import NotStored
 class BackupRecord(Value, frozen=True, kw_only=True):
     """The backup state of one PostgreSQL resource, for the repository that `location` identifies.
 
-    `writer` is a random id with which the resource claims repositories. Times are Unix timestamps; 0 means never.
+    Times are Unix timestamps; 0 means never.
     """
 
     writer: str = ""
@@ -81,7 +81,7 @@ class BackupRecordStore:
     async def acquire(self) -> BackupRecord:
         """Return the backup state for use by the primary. May raise ResourceFailed.
 
-        On first use, generate and store the id with which this resource claims the backup repository.
+        The first call generates and stores a random id that identifies this resource as the backup repository's writer.
         """
         if self.value is None or self._token != self._context.token:
             record = await self.read()

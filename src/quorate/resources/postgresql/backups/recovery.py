@@ -54,7 +54,7 @@ CONTROL_DATA_SCRIPT: Final = read_script(__file__, "control-data")
 
 
 class RecoveryResult(LocalValue, kw_only=True):
-    """Where WAL replay stopped. Includes the times of the last replayed commit and the next one, or 0 if unknown."""
+    """The WAL position at which replay stopped, and the times of the commits before and after it."""
 
     timeline: int
     end_lsn: int
@@ -89,7 +89,8 @@ class PointInTimeRecovery:
     async def replay_wal(self, target: RestoreTarget, history: TimelineHistory, must_reach: int = 0) -> RecoveryResult:
         """Replay the archived WAL along the timelines of `history`, up to the recovery target.
 
-        If `target` has no time or name, replay all WAL, and fail if it ends before the LSN `must_reach`.
+        If `target` names neither a time nor a restore point, replay all WAL. Replay must then reach the LSN
+        `must_reach`.
         """
         newest, _ = await self._repository.newest_segment(self._backup.database, history)
         stop = f"name={target.name}"

@@ -113,7 +113,7 @@ class Repository:
             yield other
 
     async def is_read_only(self) -> bool:
-        """Return True if the archive is a directory that the server's user cannot write to."""
+        """Return True if the WAL archive is in a local directory that the PostgreSQL user cannot write to."""
         if not (directory := local_repository_path(self.options)):
             return False
         return (await self.shell(CHECK_READ_ONLY_SCRIPT, f"{directory}/archive/{self._stanza}")).exit_code == 0
@@ -131,7 +131,7 @@ class Repository:
         self._written, self.settings = files, settings
 
     async def set_archiver(self, action: Literal["wait", "write", "discard"]) -> None:
-        """Set whether the archiver waits, writes WAL segments to the repository, or discards them."""
+        """Set what PostgreSQL's `archive_command` does with WAL segments: wait, write or discard them."""
         text = {"wait": "", "write": self._written.get(CONFIG_FILE, ""), "discard": f"{_DISCARD}\n"}[action]
         if text != self._archiver:
             self._archiver = None
@@ -182,7 +182,7 @@ class Repository:
     async def shell(
         self, script: ShellScript, *arguments: str, timeout_ms: int = PGBACKREST_TIMEOUT_MS, has_network: bool = True
     ) -> CallEnd:
-        """Run a shell script as the server's user."""
+        """Run a shell script as the operating system user that runs PostgreSQL."""
         argv = shell_command(script, *arguments)
         program = Program(
             arguments=argv,
@@ -213,7 +213,7 @@ class Repository:
         return [name for name in names if not name.endswith(".tmp")]
 
     async def timelines(self, database: StanzaDatabase) -> set[int]:
-        """Return the timelines of which the archive has any file."""
+        """Return the timelines that have at least one file in the WAL archive."""
         names = (database.newest_segment, *await self.list_archive(database))
         return {int(name[:8], 16) for name in names if re.match("[0-9A-F]{8}", name)}
 
@@ -235,10 +235,9 @@ class Repository:
         return "", 0.0
 
     async def read_writer(self, catalog: BackupCatalog) -> RepositoryWriter | None:
-        """Read the file that says which resource may write to the repository. Return None if there is none.
+        """Read which resource may write to the repository. Return None if no WAL archive has that record.
 
-        Just after a major upgrade, the file is only in the previous version's archive, so older archives are searched
-        too.
+        The archives of older PostgreSQL versions are searched too, because a major upgrade starts an empty archive.
         """
         for database in reversed(catalog.databases):
             if (text := await self._text(database, REPOSITORY_WRITER_FILE)) is not None:

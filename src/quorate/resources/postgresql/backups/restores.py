@@ -47,7 +47,7 @@ MAX_DISK_HEADROOM_BYTES: Final = 1 << 30
 
 
 class RestoreRunner:
-    """Runs the restores of one node. All methods raise ResourceProblem."""
+    """Restores PostgreSQL backups on this node. Any method may raise ResourceProblem."""
 
     def __init__(self, repository: Repository, directories: DirectoryManager, other: DataDirectoryReplacer) -> None:
         self._repository, self._directories, self._other = repository, directories, other
@@ -82,7 +82,7 @@ class RestoreRunner:
     async def restore_alongside(
         self, record: BackupRecord, request: DatabaseJobRequest, report: Callable[[str], None]
     ) -> tuple[RestorePlan, ReusableDataDirectory]:
-        """Restore a backup into new directories next to the live ones. After a test restore, delete the new ones."""
+        """Restore a backup next to the live data directory. If the request only verifies it, delete the copy."""
         async with self._lock:
             settings = self._repository.settings
             await self._drop_unfinished(settings)

@@ -1,4 +1,4 @@
-"""The backup properties, and the PostgreSQL settings derived from them."""
+"""The properties that configure pgBackRest backups, and the PostgreSQL settings derived from them."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def split_options(entries: Collection[str]) -> list[tuple[str, str]]:
 
 
 def local_repository_path(options: Mapping[str, str]) -> str:
-    """Return the directory of the first repository, or "" if the repository is remote."""
+    """Return the directory of pgBackRest's first repository (`repo1`), or "" if that repository is remote."""
     is_local = options.get("repo1-type", "posix") in {"posix", "cifs"} and "repo1-host" not in options
     return options.get("repo1-path", "/var/lib/pgbackrest") if is_local else ""
 

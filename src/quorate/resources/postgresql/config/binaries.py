@@ -47,7 +47,7 @@ def _usual_directories(root: Path) -> list[Path]:
 
 
 def _version_in(directory: Path) -> str:
-    """Return the major version of the binaries in `directory`, or "". Never execute them: the caller is root."""
+    """Return the PostgreSQL major version in `directory`, or "". No binary is run, as the caller is root."""
     small = directory / "pg_controldata"
     try:
         if not ((directory / "postgres").exists() and small.is_file()):

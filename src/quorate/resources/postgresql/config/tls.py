@@ -62,7 +62,7 @@ def custom_tls_files(settings: Settings) -> dict[str, str]:
 
 
 def server_tls_settings(settings: Settings, directory: str) -> dict[str, str]:
-    """Return the TLS settings. They are on the server's command line, so ALTER SYSTEM cannot override them."""
+    """Return PostgreSQL's TLS settings for its command line, where ALTER SYSTEM cannot override them."""
     own, given = f"{directory}/{CERTIFICATE_FILE}", custom_tls_files(settings)
     ca_file = f"{directory}/{MERGED_CA_FILE if 'ssl_ca_file' in given else CA_FILE}"
     return {"ssl": "on", "ssl_cert_file": own, "ssl_key_file": own, **given, "ssl_ca_file": ca_file}

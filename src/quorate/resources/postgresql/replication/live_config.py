@@ -71,7 +71,7 @@ class LiveConfigManager:
     async def write(self, primary: Replica | None = None, *, readers: bool = False) -> None:
         """Write all configuration files for the server's next start, with settings that block all commits.
 
-        If `readers` is True or `primary` is set, the files admit clients, so the caller must start a standby.
+        Setting `primary` or `readers` allows client connections. The caller must then start the server as a standby.
         """
         await self._logins.renew()
         login = self._logins.accepted if primary else None
@@ -139,12 +139,12 @@ class LiveConfigManager:
         )
 
     async def write_credentials(self) -> None:
-        """Write the current credentials for the next login to the primary. A replica without a primary gets none."""
+        """Write the current credentials with which a standby logs in to its primary, if it has one."""
         await self._logins.renew()
         await self._write_changes()
 
     async def load_credentials(self) -> None:
-        """Reload renewed credentials, and terminate the sessions that use previous ones. May raise QueryFailed."""
+        """Reload renewed credentials, and disconnect replicas with an untrusted CA. May raise QueryFailed."""
         await self.write_credentials()
         for address, _ in await self._server.query(terminate_untrusted_replicas_sql(self._logins.credentials.issuers)):
             self._context.log(f"ending the replication to {address}: it has no valid certificate", level="warning")
@@ -161,10 +161,10 @@ class LiveConfigManager:
         return self._logins.credentials, self._logins.required_method, changed_ns
 
     async def block_commits(self, *statements: str, reject_clients: bool = False) -> int:
-        """Block the acknowledgment of all commits from now on, and return the current end of the WAL.
+        """Make PostgreSQL stop acknowledging commits, and return the current end of the WAL.
 
-        Run the SQL `statements` after the configuration change, and then verify that commits block. With
-        `reject_clients`, also stop admitting clients. May raise QueryFailed or ResourceFailed.
+        Any SQL `statements` run after that change, and before a test that commits really block. With `reject_clients`,
+        new client connections are refused too. May raise QueryFailed or ResourceFailed.
         """
         nobody = replace(
             self.current,

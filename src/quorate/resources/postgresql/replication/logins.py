@@ -40,7 +40,7 @@ class LoginManager:
         return "bound password" if custom_tls_files(self._server.settings) else "certificate"
 
     def role_setup_statements(self, generation: int) -> tuple[str, ...]:
-        """Return the statements with which a new primary lets the replicas log in."""
+        """Return the SQL statements that create the replication role on a new primary and set its password."""
         self._stored_verifier = self._verifier
         return statements.create_replication_role_sql(generation), *statements.set_password_sql(self._stored_verifier)
 
@@ -57,7 +57,7 @@ class LoginManager:
 
     @property
     def _verifier(self) -> str:
-        """Return the SCRAM verifier that a primary stores for the role, or "" if the role must have no password."""
+        """Return the SCRAM verifier of the replication role's password, or "" if certificates are used."""
         if self.required_method == "certificate":
             return ""
         return scram_verifier(self.credentials.passwords[0], self._context.resource_id)

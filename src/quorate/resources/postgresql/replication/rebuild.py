@@ -63,7 +63,7 @@ class Rebuilder:
         self._logins = logins
 
     async def query_state(self, primary: Replica) -> PrimaryState | None:
-        """Query a primary's WAL state. Return None if it is unreachable, or still a standby after a short wait."""
+        """Query the primary's WAL state. Return None if that server is unreachable or has not been promoted yet."""
         slot = [create_slot_sql(slot_name(self._context.node))] * self._server.syncs_slots
         try:
             rows = await self._query(
@@ -81,7 +81,7 @@ class Rebuilder:
         return parse_primary_state(rows)
 
     async def responds_at(self, primary: Replica, wanted: Settings) -> bool:
-        """Return True if the primary responds on the port in `wanted`."""
+        """Return True if the primary responds on the port that the settings `wanted` specify."""
         try:
             return bool(
                 await self._query(primary, IS_PRIMARY_QUERY, timeout_s=PRIMARY_QUERY_TIMEOUT_S, settings=wanted)
@@ -137,7 +137,7 @@ class Rebuilder:
         raise refusals[0]
 
     async def check(self, primary: Replica) -> list[str]:
-        """Raise ResourceProblem if this replica cannot be rebuilt. Else return the primary's tablespace paths."""
+        """Check that a rebuild is possible, or raise ResourceProblem. Return the primary's tablespace paths."""
         found = await self._directories.inspect(self._server.settings)
         if found.usable or found.has_diverged:
             await self._require_same_database(primary)
@@ -157,7 +157,7 @@ class Rebuilder:
 
     @contextlib.contextmanager
     def attempt(self, primary: Replica) -> Iterator[None]:
-        """Wrap one rebuild attempt. During the backoff after a failed attempt, re-raise the last error."""
+        """Wrap a rebuild attempt with exponential backoff. If it is too early to retry, raise the last error again."""
         if self._failed is None or self._failed[0] != primary:
             self._pause_s = MIN_REBUILD_BACKOFF_S
         elif unfrozen_time_s() < self._next_s:
@@ -230,7 +230,7 @@ class Rebuilder:
             raise ResourceFailed(f"the database of a previous replica cannot be used: {result.text}")
 
     async def _remove_lock_and_files(self, *files: str) -> None:
-        """Remove a stale lock file and `files` from the data directory. Raise ResourceProblem if a server uses it."""
+        """Delete a stale postmaster.pid and the given files. Raise ResourceProblem if PostgreSQL is still running."""
         await self._server.remove_stale_lock()
         result = await self._server.run(
             *shell_command(REMOVE_FILES_SCRIPT, self._server.settings.data_directory, *files)

@@ -72,13 +72,13 @@ class SlotManager:
         return "; ".join(problems)
 
     async def drop_stale_slots(self) -> None:
-        """Drop the inactive slots on a standby. Slots left over from its time as primary would retain WAL forever."""
+        """Drop the inactive slots on a standby. Slots left by a demoted primary would retain WAL forever."""
         for name, _ in await self._server.query(DROP_STALE_SLOTS_SQL):
             if not name.startswith(SLOT_PREFIX):
                 self._context.log(f"dropping the slot {name}, because another node has the primary", level="warning")
 
     async def unsynced_slots(self, primary_slots: list[str]) -> str:
-        """Return a message naming the primary's slots that this standby lacks, or "" if it has all."""
+        """Return a warning that lists the `primary_slots` missing on this standby, or "" if none is missing."""
         names = sorted(set(primary_slots) - {name for (name,) in await self._server.query(FAILOVER_SLOTS_QUERY)})
         if not names:
             return ""

@@ -33,11 +33,11 @@ synchronous again once the lag is within `MAX_REJOIN_LAG_BYTES`."""
 
 
 def caught_up_standbys(applied: Mapping[str, int], members: Collection[str], num_sync: int) -> set[str]:
-    """Return the standbys that lag little enough to be synchronous. `applied` has each standby's replay LSN.
+    """Return the standbys whose replay lag is small enough for them to be synchronous.
 
-    `members` are the current synchronous standbys. The `num_sync` most advanced members always qualify, so that commits
-    can complete. Any other standby qualifies if it is not far behind those. A lagging synchronous standby would delay a
-    failover, which waits for its WAL replay.
+    `applied` maps each standby to its replay LSN, and `members` names the current synchronous standbys. Lag is measured
+    against the `num_sync` most advanced of these, which always qualify, so that commits can complete. Lag matters
+    because a failover waits for WAL replay.
     """
     best = min(sorted((end for node, end in applied.items() if node in members), reverse=True)[:num_sync], default=0)
     return {
@@ -99,7 +99,7 @@ class SyncStandbyManager:
                 )
 
     async def configure(self, names: tuple[str, ...], num_sync: int) -> None:
-        """Set the synchronous standbys. Commits block briefly, until no backend uses the previous setting."""
+        """Set the synchronous standbys. Commits block briefly, until all backends have dropped the old setting."""
         self._names, self._num_sync = names, num_sync
         if self._setting.is_active(self._wanted()):
             return
@@ -115,8 +115,8 @@ class SyncStandbyManager:
     async def followers(self) -> Mapping[str, int]:
         """Return the flush LSN of each standby that is in sync, by node name.
 
-        A standby is omitted if it lags too far, or lacks commits that were acknowledged without synchronous
-        replication. This also undoes ALTER SYSTEM changes to cluster-managed settings.
+        A standby is in sync if its lag is small and it has every commit that was acknowledged without a standby. As a
+        side effect, undo ALTER SYSTEM changes to the settings that the cluster manages.
         """
         await self._terminate_impostors()
         await self._setting.check()

@@ -1,8 +1,8 @@
 """Manages a PostgreSQL resource's data and configuration directories.
 
-During a copy from the primary, a marker file flags the data directory as incomplete. The marker is outside that
-directory, where the copy tools cannot delete it. The marker names its resource, so other resources ignore the marker.
-It also lists the WAL and tablespace paths, because a partial copy may lack the symlinks to them.
+During a base backup from the primary, a marker file flags the data directory as incomplete. The file is outside the
+data directory, so that the copy tools cannot delete it. The file holds the id of the resource that wrote it. It also
+lists the WAL and tablespace paths, because a partial copy may lack the symlinks to them.
 """
 
 from __future__ import annotations
@@ -110,7 +110,7 @@ class DirectoryManager:
             raise CannotComeOnlineHere(f"there is no complete copy of the database in {settings.data_directory}")
 
     async def has_database(self, settings: Settings) -> bool:
-        """Return True if the data directory holds a database. Ignore this resource's unfinished base backup."""
+        """Return True if the data directory holds a database, other than this resource's unfinished base backup."""
         return await self._run(lambda: bool(data_version(settings)) and not self._has_own_marker(settings))
 
     def _has_own_marker(self, settings: Settings) -> bool:
@@ -161,9 +161,9 @@ class DirectoryManager:
         return await self._run(work) if given else 0
 
     async def check_replaceable(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
-        """Return the WAL and tablespace directories that must be emptied for a base backup. Change nothing.
+        """Check that a base backup would overwrite only this database. Return its WAL and tablespace directories.
 
-        Raise CannotComeOnlineHere if a required directory contains files that do not belong to this database.
+        Raise CannotComeOnlineHere if the data, WAL or tablespace directories contain unrelated files.
         """
 
         def work() -> tuple[str, ...]:
@@ -265,7 +265,7 @@ def data_version(settings: Settings) -> str:
 
 
 def _is_shutting_down(settings: Settings) -> bool:
-    """Read the postmaster's status from the eighth line of its lock file (`pidfile.h` of PostgreSQL)."""
+    """Return True if the status line in PostgreSQL's `postmaster.pid` file says "stopping"."""
     try:
         lines = read_head(f"{settings.data_directory}/postmaster.pid", 16_384).split(b"\n")
     except OSError:
@@ -278,7 +278,7 @@ def _entries(directory: Path) -> list[Path]:
 
 
 def _linked_directories(settings: Settings) -> list[str]:
-    """Return the database's WAL and tablespace directories, except those that another major version shares."""
+    """Return the targets of the WAL and tablespace symlinks. Skip tablespaces shared with another major version."""
     data, own = Path(settings.data_directory), f"PG_{data_version(settings)}_"
     tablespaces = (one for one in _entries(data / "pg_tblspc") if all(p.name.startswith(own) for p in _entries(one)))
     return [os.path.realpath(link) for link in (data / "pg_wal", *tablespaces) if link.is_symlink()]

@@ -32,16 +32,16 @@ class FullDiskPolicy:
         return self._full_checks >= CHECKS_TO_CONFIRM_FULL_DISK
 
     def handle_full(self, *, has_successor: bool) -> None:
-        """Raise ResourceFailed once per full disk if a standby can take over. Otherwise only report the full disk."""
+        """Report the full disk. The first time, raise ResourceFailed instead if a standby can take over."""
         if has_successor and self._step == "works":
             self._step = "has_failed"
             raise ResourceFailed(self._message)
         self._context.report_failure("embedded", self._message)
 
     async def before_start(self) -> None:
-        """After a full-disk failure, raise CannotComeOnlineHere on the first restart, to force a failover.
+        """Raise CannotComeOnlineHere on the first restart after a full-disk failure, to force a failover.
 
-        Allow later starts, because the cluster retries here only if no other node has taken the group.
+        Later restarts are allowed: they mean that no other node could take the group.
         """
         if self._step == "has_failed" and await self._is_full():
             self._step = "has_refused"
@@ -49,7 +49,7 @@ class FullDiskPolicy:
         self.stop_withholding()
 
     async def withholds_position(self) -> bool:
-        """Return True if this replica failed with a full disk, and hides its WAL position to avoid promotion."""
+        """Return True if this former primary has a full disk, and hides its WAL position to avoid promotion."""
         return self._step in {"has_failed", "has_refused"} and await self._is_full()
 
     def stop_withholding(self) -> None:

@@ -148,12 +148,12 @@ def _end_of_last_record(begin: int, segment_bytes: int) -> int:
 
 
 def round_lsn_out_of_page_header(lsn: int) -> int:
-    """Round an LSN that may point into a WAL page header down to the page start. Return other LSNs unchanged."""
+    """If an LSN may point into a WAL page header, return the start of that page. Otherwise return the LSN."""
     return lsn - lsn % _PAGE_BYTES if lsn % _PAGE_BYTES <= _SEGMENT_HEADER_BYTES else lsn
 
 
 class PrimaryState(LocalValue, kw_only=True):
-    """A primary's system identifier, timeline history and available WAL, which decide if a standby can follow."""
+    """A primary's system identifier, timeline history and oldest WAL. Used to check if a standby can catch up."""
 
     system_id: str
     generation: int

@@ -199,8 +199,8 @@ class Server:
     async def remove_stale_lock(self) -> None:
         """Remove the stale `postmaster.pid` of a crashed server. Raise CannotComeOnlineHere if a server runs.
 
-        Servers are found by their working directory. This has no race, because a server changes into the data directory
-        before it writes `postmaster.pid`.
+        A running server is detected by its working directory. The check cannot miss a starting server, because
+        PostgreSQL enters the data directory before it writes `postmaster.pid`.
         """
         directory = self.settings.data_directory
         lock = await self.run(*shell_command(STAT_LOCK_FILE_SCRIPT, directory))
@@ -217,7 +217,7 @@ class Server:
         return fault and f"PostgreSQL {fault}"
 
     async def merge_cas(self) -> None:
-        """Merge the administrator's client CAs, if any, with the resource's. May raise ResourceFailed."""
+        """Combine the user's `ssl_ca_file`, if set, and the resource's own CA in one file. May raise ResourceFailed."""
         if given := custom_tls_files(self.settings).get("ssl_ca_file"):
             files = (str(self._directory / CA_FILE), given, str(self._directory / MERGED_CA_FILE))
             result = await self.run(*shell_command(MERGE_CA_FILES_SCRIPT, self.settings.data_directory, *files))
@@ -225,7 +225,7 @@ class Server:
                 raise ResourceFailed(f"ssl_ca_file cannot be read: {result.text}")
 
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
-        """Return the limits that a standby needs, such as `max_connections`, and those that had to be raised."""
+        """Return a standby's limits, such as `max_connections`, and the subset raised to match the primary."""
         needed = (await self.control_data()).limits
         argv = (
             self.binary,
@@ -300,7 +300,7 @@ class Server:
         return f"{self._directory}/{SOCKET_DIRECTORY}/.s.PGSQL.{self.settings.port}"
 
     async def session(self, kind: str = "") -> Session:
-        """Return the persistent local connection with the extra conninfo parameters `kind`. May raise QueryFailed."""
+        """Return a cached local connection. `kind` holds extra conninfo parameters. May raise QueryFailed."""
         session = self._sessions.get(kind)
         if session is None or not session.is_open:
             source = f"{local_conninfo(self.settings, str(self._directory))} {kind}"
@@ -311,7 +311,7 @@ class Server:
         return session
 
     async def _open_session(self, source: str) -> Session:
-        """Connect to the server. Fail if it has exited, as a manually started server could be using the socket."""
+        """Open a connection with the conninfo string `source`. Raise QueryFailed if this server is not running."""
         if not self._runs:
             raise QueryFailed("the server does not run")
         with contextlib.ExitStack() as unless_returned:
@@ -392,10 +392,10 @@ class Server:
                         waited_s += PREAUTH_BACKEND_GRACE_S
 
     async def kill(self) -> None:
-        """Kill the server and all programs in its sandbox.
+        """Kill the server and its helper programs.
 
-        A process that is stuck in disk I/O cannot exit, but never runs again. The group may still fail over, because no
-        other node uses this disk (decision 0248). This node cannot restart the server until that process has exited.
+        A process that is stuck in disk I/O cannot exit, but never runs again. This node cannot restart the server until
+        that process is gone. The group can still fail over, because each node has its own disk (decision 0248).
         """
         self._runs = False
         self.disconnect(*self._sessions)
@@ -439,10 +439,10 @@ def postgres_port_checker(settings: Settings) -> PortChecker:
 
 
 async def accepts_clients(socket_path: str, user: str, timeout_s: float) -> bool:
-    """Return True if a server run by `user` responds to a new connection in time.
+    """Return True if a PostgreSQL server running as `user` answers a new connection within `timeout_s`.
 
-    The check needs no login or query, so a busy server responds too. If another user's process owns the socket, return
-    False and send nothing. The socket could have been replaced with a symlink to another service.
+    The check needs no login or query, so a busy server answers too. If the listening process belongs to another user,
+    return False and send nothing, because `socket_path` could be a symlink to another service.
     """
     try:
         async with asyncio.timeout(timeout_s):

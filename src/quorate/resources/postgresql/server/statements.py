@@ -41,7 +41,7 @@ IS_REPLAY_PAUSED_QUERY: Final = "SELECT WHERE CASE WHEN pg_is_in_recovery() THEN
 
 
 def promote_sql(generation: int) -> str:
-    """Return the statement that promotes a standby. It fails if the new timeline is not `generation`."""
+    """Return the SQL that promotes a standby, and fails unless the new timeline ID equals `generation`."""
     return f"""DO $$ BEGIN
 IF pg_is_in_recovery() THEN PERFORM pg_promote(false); END IF;
 WHILE pg_is_in_recovery() LOOP PERFORM pg_sleep(0.002); END LOOP;
@@ -114,9 +114,9 @@ SCRAM_VERIFIER_QUERY: Final = f"SELECT rolpassword FROM pg_authid WHERE rolname 
 
 
 def set_password_sql(verifier: str) -> tuple[str, str]:
-    """Return statements that set the replication role's password, or remove it if `verifier` is empty.
+    """Return statements that set the replication role's password to the SCRAM `verifier`; "" removes it.
 
-    `verifier` is passed through a variable, so that it does not appear in statistics.
+    The verifier is passed through a session variable, to keep it out of PostgreSQL's statement statistics.
     """
     variable = f"SELECT set_config('quorate.password_check', '{verifier}', false)"
     statement = f"""DO $$ DECLARE wanted text := nullif(current_setting('quorate.password_check'), ''); BEGIN
@@ -189,9 +189,9 @@ FLUSH_LSN_QUERY: Final = "SELECT pg_current_wal_flush_lsn() - '0/0'"
 
 
 def wait_for_standbys_sql(members: tuple[str, ...], num_sync: int, lsn: int) -> tuple[str, str]:
-    """Return SQL that waits up to one second until `num_sync` of the standbys `members` have flushed `lsn`.
+    """Return two SQL statements that wait for standbys to flush WAL up to `lsn`, and then count those that have.
 
-    The second statement returns how many of them have.
+    The wait ends when `num_sync` of the standbys named in `members` have done so, or after about one second.
     """
     names = _names(members)
     count = f"""SELECT count(DISTINCT application_name) FROM pg_stat_replication

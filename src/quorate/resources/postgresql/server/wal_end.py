@@ -58,10 +58,10 @@ class WalInspector:
         return None
 
     async def end_of_standby(self, *, follows: bool) -> WalStatus | None:
-        """Return a standby's WAL status once its replay position is reliable, or None on timeout.
+        """Wait until a standby has replayed all its WAL, and return its WAL status; None on timeout.
 
-        Set `follows` if the standby streams from a primary, so that replay lag is accepted. Otherwise this waits until
-        all local WAL is replayed, and terminates queries that block replay and could delay a failover.
+        Queries that block replay are terminated, because they could delay a failover. Set `follows` if the standby is
+        streaming from a primary: replay lag is then accepted, and no query is terminated.
         """
         deadline_s = asyncio.get_running_loop().time() + FIND_WAL_END_TIMEOUT_S
         while asyncio.get_running_loop().time() < deadline_s:
