@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 from decisions.replay import Stage, Verb
 from decisions.written_fields import seconds, written_fields
 from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupController, TakeOffline, UpdateSpec
-from quorate.core.view.reasons import reason_sentence
+from quorate.core.view.reasons import reason_phrase
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE_SCHEMA
 from quorate.model.resources.dependency import parse_dependency
@@ -299,7 +299,7 @@ class ResourceStage(Stage):
 
     def _gives_up(self) -> Iterator[str]:
         reason = self.status.gives_up if self.status is not None else None
-        words = reason_sentence(reason, str) if reason is not None else ""
+        words = reason_phrase(reason, str) if reason is not None else ""
         if words != self._gave_up:
             self._gave_up = words
             yield f"the group should leave: {words}" if words else "the group need not leave any more"

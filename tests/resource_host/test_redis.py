@@ -30,7 +30,7 @@ from quorate.node.config.retired_state import archive_state
 from quorate.resources.postgresql.server import directories
 from quorate.resources.redis import access
 from quorate.resources.redis.resource import Redis
-from quorate.resources.redis.state import RedisState, estimate_deleted_state
+from quorate.resources.redis.state import RedisState, estimate_redis_state
 from quorate.resources.server_processes import REDIS_DATASET_ID_FILE
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import ReplicaPosition
@@ -264,12 +264,10 @@ async def test_replicas_fail_over_after_their_state_was_removed_or_replaced(
 def test_server_that_may_have_lost_its_data_with_its_state_reports_no_position() -> None:
     known = RedisState(data="a" * 32, generation=3, mark=7, replid="s")
     empty = "role:slave\nmaster_replid:s\nmaster_repl_offset:5\nrdb_changes_since_last_save:0\naof_enabled:1\n"
-    assert estimate_deleted_state(empty, known, "") is not None
-    assert estimate_deleted_state(empty.replace("aof_enabled:1", "aof_enabled:0"), known, "") is None, (
-        "a copy has failed"
-    )
-    assert estimate_deleted_state(empty + "db0:keys=1", None, known.data) is not None
-    assert estimate_deleted_state(empty, None, known.data) is None, "it has restarted without its files"
+    assert estimate_redis_state(empty, known, "") is not None
+    assert estimate_redis_state(empty.replace("aof_enabled:1", "aof_enabled:0"), known, "") is None, "a copy has failed"
+    assert estimate_redis_state(empty + "db0:keys=1", None, known.data) is not None
+    assert estimate_redis_state(empty, None, known.data) is None, "it has restarted without its files"
 
 
 @pytest.mark.needs("redis")

@@ -17,7 +17,7 @@ from typing import get_args
 import pytest
 from pages.messages_page import EVENTS_BY_CATEGORY, REASONS_BY_CATEGORY
 
-from quorate.core.view.reasons import reason_sentence
+from quorate.core.view.reasons import reason_phrase
 from quorate.model.cluster.membership import StopProof
 from quorate.model.cluster.topology import NetworkState
 from quorate.model.messages.catalogue import (
@@ -161,7 +161,7 @@ def test_causes_and_proofs_of_the_source_are_those_of_the_catalogue() -> None:
 @pytest.mark.parametrize("code", ALL_REASONS)
 def test_every_reason_is_complete_with_and_without_details(code: str) -> None:
     for reason in (Reason(code=code), Reason(code=code, node=2, subject="web", detail="x")):
-        words = reason_sentence(reason, str)
+        words = reason_phrase(reason, str)
         assert "{" not in words
         assert words == words.strip()
 

@@ -25,7 +25,7 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 NODE_READY_TIMEOUT_S: Final = 30.0
 CLI_TIMEOUT_S: Final = 60.0
 CLI_RETRY_INTERVAL_S: Final = 0.1
-JOIN_THROTTLE_NODE_COUNT: Final = 10
+MAX_NODES_WITHOUT_CPU_WAIT: Final = 10
 """Beyond this many nodes, each one joins only when CPU time is free, because a join loads every node."""
 MIN_IDLE_CORES_FOR_JOIN: Final = 0.3
 NODE_LOG_FILE: Final = "node.log"
@@ -80,7 +80,7 @@ class ClusterBootstrap:
         else:
             self.run_with_retries(first, "status")
         for running, machine in enumerate(others, 1):
-            if running >= JOIN_THROTTLE_NODE_COUNT:
+            if running >= MAX_NODES_WITHOUT_CPU_WAIT:
                 wait_for_idle_cpu()
             self.join(machine, self.token(first))
             self.run(machine)

@@ -3,7 +3,7 @@
 An outage is a long gap between two successful probes. It is measured from the earlier probe's request to the later
 probe's response, so it is never underestimated.
 
-A service cannot fail over and back within `MAX_ACTIVE_GAP_MS`. So if nodes A, B and A respond in that order within this
+A service cannot fail over and back within `SPLIT_BRAIN_WINDOW_MS`. So if nodes A, B and A respond in that order within this
 time, both nodes were active at once.
 """
 
@@ -19,7 +19,7 @@ from typing import Final
 OUTAGE_THRESHOLD_MS: Final = 50.0
 """Gaps up to this length are not outages, because the prober shares two cores with the cluster and may be late."""
 
-MAX_ACTIVE_GAP_MS: Final = 60.0
+SPLIT_BRAIN_WINDOW_MS: Final = 60.0
 """The longest gap between two responses of a node that stayed active. Two moves in a row take longer."""
 
 
@@ -166,7 +166,7 @@ def _active_periods(responses: Sequence[Probe]) -> list[tuple[float, float]]:
     begin_ms = responses[0].completed_ms
     for earlier, later in pairwise(responses):
         begin_ms = min(begin_ms, earlier.completed_ms)
-        if later.sent_ms - earlier.sent_ms > MAX_ACTIVE_GAP_MS:
+        if later.sent_ms - earlier.sent_ms > SPLIT_BRAIN_WINDOW_MS:
             periods.append((begin_ms, earlier.sent_ms))
             begin_ms = later.completed_ms
     periods.append((min(begin_ms, responses[-1].completed_ms), responses[-1].sent_ms))

@@ -22,7 +22,7 @@ from quorate.runtime.overriding import override
 
 LEVELS: Final = ("trace", "debug", "info", "warning", "error")
 
-DEFAULT_LEVEL: Final = 3
+DEFAULT_LOG_LEVEL: Final = 3
 """A cluster's default `log_level`. The values 5 to 1 stand for the levels in `LEVELS`, and 0 for no logging."""
 
 RETRY_LOG_INTERVAL_S: Final = 60.0
@@ -37,7 +37,7 @@ class DaemonLog:
         self._retries: dict[tuple[str, str], float] = {}
         """The recently logged retries by event and reason, and until when each is suppressed."""
 
-    def set_level(self, node_level: str, cluster_level: int = DEFAULT_LEVEL) -> None:
+    def set_level(self, node_level: str, cluster_level: int = DEFAULT_LOG_LEVEL) -> None:
         """Set the log level to the more verbose of the two levels. `node_level` is "" if node.toml sets none."""
         level = len(LEVELS) - cluster_level
         self._min_level = min(level, LEVELS.index(node_level)) if node_level else level

@@ -9,7 +9,7 @@ from quorate.core.quorum.member_rollback import (
     LogAheadOfCluster,
     LogRollback,
     decide_member_start,
-    rollback_requiring_stop,
+    detect_running_rollback,
 )
 from quorate.model.quorum.member_log import RaftLogPosition
 
@@ -91,18 +91,18 @@ def running(node: int, *, saw: int = 0, log: int = 100, led: bool = True) -> Pee
 
 
 def test_a_running_member_with_an_older_disk_stops_if_others_can_work_without_it() -> None:
-    assert rollback_requiring_stop(OWN, [running(2, saw=101), running(3)], 3, led=True) == LogRollback((2,))
-    assert rollback_requiring_stop(OWN, [answer(2, saw=101)], 3, led=False) == LogRollback((2,)), (
+    assert detect_running_rollback(OWN, [running(2, saw=101), running(3)], 3, led=True) == LogRollback((2,))
+    assert detect_running_rollback(OWN, [answer(2, saw=101)], 3, led=False) == LogRollback((2,)), (
         "nobody works yet: nothing is lost yet"
     )
 
 
 def test_a_running_member_with_an_older_disk_goes_on_if_the_majority_needs_it() -> None:
     """Without this member the store would stop. This majority has already lost the changes that the member lacks."""
-    assert rollback_requiring_stop(OWN, [answer(2, saw=101), running(3)], 3, led=True) is None
-    assert rollback_requiring_stop(OWN, [running(2, saw=101)], 2, led=True) is None, "one of two votes is no majority"
+    assert detect_running_rollback(OWN, [answer(2, saw=101), running(3)], 3, led=True) is None
+    assert detect_running_rollback(OWN, [running(2, saw=101)], 2, led=True) is None, "one of two votes is no majority"
     gone = running(3)._replace(silent=True)
-    assert rollback_requiring_stop(OWN, [running(2, saw=101), gone], 3, led=True) is None, "who is silent may be down"
+    assert detect_running_rollback(OWN, [running(2, saw=101), gone], 3, led=True) is None, "who is silent may be down"
 
 
 def test_a_member_does_not_join_a_majority_that_lacks_its_changes() -> None:

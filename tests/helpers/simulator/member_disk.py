@@ -17,7 +17,7 @@ from quorate.core.quorum.member_rollback import (
     LogAheadOfCluster,
     LogRollback,
     decide_member_start,
-    rollback_requiring_stop,
+    detect_running_rollback,
 )
 from quorate.model.quorum.member_log import RaftLogPosition
 from simulator.connections import Media
@@ -85,7 +85,7 @@ class MemberDisk:
     def _decide(self, own: RaftLogPosition, report: SentinelReport, waited_s: float) -> None:
         """Start the member, or stop and rebuild it if its disk is older than what other nodes have seen of it."""
         led = self.runs and bool(self._media.leader)
-        if rollback_requiring_stop(own, report.heard, len(self._disks), led=led) is not None:
+        if detect_running_rollback(own, report.heard, len(self._disks), led=led) is not None:
             self.runs = False
             self._rebuild(self._machine.clock())
         elif not self.runs:

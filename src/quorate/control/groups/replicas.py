@@ -10,7 +10,7 @@ from quorate.control.execution.group_state import get_group_assignment
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.writes import change_group_intent
-from quorate.core.explain.commits import eligible_standbys, standbys_remaining_eligible
+from quorate.core.explain.commits import eligible_standbys, healthy_eligible_standbys
 from quorate.core.explain.remedies import steps_to_bring_node_up
 from quorate.core.explain.replicas import ReplicaDescription, describe_replicas, failing_replicas
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
@@ -59,7 +59,7 @@ def _request(
     if replica.role in {"node_down", "incomplete"}:
         raise Refused([_unavailable_problem(view, group, node.node, replica, change_context.at_s)])
     # The transaction guards the intent, which holds the requests, so of two concurrent ones the second sees the first.
-    left = len(standbys_remaining_eligible(view, spec) - {node.node})
+    left = len(healthy_eligible_standbys(view, spec) - {node.node})
     if node.node in eligible_standbys(view, spec) and left < spec.required_standbys:
         if rebuilds:
             resource = view.resource_name(spec)

@@ -15,7 +15,7 @@ from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.resource import fail_resource
 from quorate.control.nodes.pause_drain_stop import drain_node
 from quorate.core.drills import active_drill, describe_drill_outcome
-from quorate.core.forecast.losses import declare_down_writes
+from quorate.core.forecast.losses import node_down_writes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
@@ -72,7 +72,7 @@ def preview_drill(
         case "crash":
             writes = fail_resource(view, request.target, change_context).writes
         case "kill" | "isolate":
-            writes = tuple(Put(key, value) for key, value in declare_down_writes(view, {drill.node}))
+            writes = tuple(Put(key, value) for key, value in node_down_writes(view, {drill.node}))
     warnings = tuple(replace(one, severity=Severity.WARNING) for one in violations)
     name = f"drill ({request.kind} {request.target})"
     return Transaction((), writes, ChangeResult(id=drill.id, name=name, warnings=warnings))

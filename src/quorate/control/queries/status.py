@@ -71,7 +71,7 @@ from quorate.core.membership.versions import (
 from quorate.core.network.blocked_heartbeats import find_blocked_pairs
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.quorum_health import quorum_storage_problem, quorum_summary, storage_vote_obstacle, voter_name
+from quorate.core.quorum.quorum_health import quorum_storage_problem, quorum_summary, quorum_vote_obstacle, voter_name
 from quorate.core.timings.member_timings import has_majority_without, outdated_members
 from quorate.core.timings.timing_advice import (
     lease_choices,
@@ -99,7 +99,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
     cluster = view.cluster.record
     span = compatible_release_range(active_software(view))
     coordinator = view.authority.coordinator
-    store, groups = to_store_view(view), list_groups(context).groups
+    store, groups = summarize_store_quorum(view), list_groups(context).groups
     heartbeat_intervals = heartbeat_interval_views(view, cluster)
     timings = slowest_timings(view, cluster)
     return ClusterStatus(
@@ -135,7 +135,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
     )
 
 
-def to_store_view(view: ClusterView) -> StoreView:
+def summarize_store_quorum(view: ClusterView) -> StoreView:
     """Summarize etcd's quorum: the voters, which of them are up, and how many more may fail."""
     now = quorum_summary(view)
     return StoreView(
@@ -292,7 +292,7 @@ def _quorum_problems(context: ReadContext) -> list[Problem]:
     if view.forced is not None:
         return [forced_quorum_warning(view, view.forced.record)]
     light = spec.model == "light_witness"
-    why = quorum_storage_problem(view) if spec.votes or light else storage_vote_obstacle(view)
+    why = quorum_storage_problem(view) if spec.votes or light else quorum_vote_obstacle(view)
     if spec.model == "node_majority" or not why:
         waits = context.vote_change_blocker()
         return [warning("vote_change_waits", where="quorum", why=waits)] if waits else []

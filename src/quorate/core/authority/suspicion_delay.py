@@ -16,7 +16,7 @@ MAX_SUSPICION_DELAY_S: Final = 10.0
 """The maximum time that a node waits for another one after a network outage, in seconds."""
 NEW_MEMBER_GRACE_PERIOD_S: Final = 5.0
 """The time within which a healthy node reads its own admission, in seconds."""
-STUCK_PEER_TIMEOUT_FACTOR: Final = 2
+SUSPENDED_PEER_TIMEOUT_FACTOR: Final = 2
 """How long a reachable node may stay suspended before it is treated as failed, in suspicion timeouts.
 
 A working coordinator would have renewed its lease with the first acknowledgement. The same applies to a node that
@@ -55,7 +55,8 @@ class SuspicionDelay:
         stuck = frozenset(
             peer
             for peer, since in self._suspended_since.items()
-            if now < report.lease_until and now - since >= STUCK_PEER_TIMEOUT_FACTOR * context.suspicion_s(peer.node)
+            if now < report.lease_until
+            and now - since >= SUSPENDED_PEER_TIMEOUT_FACTOR * context.suspicion_s(peer.node)
         )
         self._until = {peer: until for peer, until in self._until.items() if self._may_still_resume(peer, context)}
         self.awaited = frozenset(peer.node for peer, until in self._until.items() if now < until)
@@ -77,7 +78,7 @@ class SuspicionDelay:
         self._seen_up = before | {one.peer for one in heard if one.up}
         self._revoked_since = {one.peer: self._revoked_since.get(one.peer, context.now) for one in heard if not one.up}
         for peer, since in self._revoked_since.items():
-            wait_s = STUCK_PEER_TIMEOUT_FACTOR * context.suspicion_s(peer.node)
+            wait_s = SUSPENDED_PEER_TIMEOUT_FACTOR * context.suspicion_s(peer.node)
             was_up = peer in self._seen_up or context.view.reachable_peers(peer.node) is not None
             due = since + (wait_s if was_up else max(wait_s, NEW_MEMBER_GRACE_PERIOD_S))
             if context.now >= due:

@@ -10,7 +10,7 @@ from quorate.model.resources.units import UnitState, unit_name_of_type
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 
-def systemd_units_of(members: Iterable[ResourceSpec]) -> tuple[str, ...]:
+def systemd_unit_names(members: Iterable[ResourceSpec]) -> tuple[str, ...]:
     """Return the names of the systemd units that the resources `members` run."""
     return tuple(unit for spec in members if (unit := unit_name_of_type(spec.type)))
 

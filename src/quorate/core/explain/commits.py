@@ -32,7 +32,7 @@ def eligible_standbys(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     return durability_policy_of(view, spec).eligible(followers)
 
 
-def standbys_remaining_eligible(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
+def healthy_eligible_standbys(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     """Return the healthy standbys that count toward `required_standbys` and await no restart or rebuild."""
     return eligible_standbys(view, spec) & healthy_replicas(view, spec)
 
@@ -42,7 +42,7 @@ def missing_standbys_after_move(view: ClusterView, spec: ResourceSpec, target: i
     if not is_primary_running(view, spec):
         return 0
     owner = view.assignments[spec.group].record.owner
-    following = durability_policy_of(view, spec).eligible({owner, *standbys_remaining_eligible(view, spec)} - {target})
+    following = durability_policy_of(view, spec).eligible({owner, *healthy_eligible_standbys(view, spec)} - {target})
     return max(spec.required_standbys - len(following), 0)
 
 

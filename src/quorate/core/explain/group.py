@@ -14,8 +14,8 @@ from quorate.core.eligibility.missing_types import type_version_skew
 from quorate.core.explain.clones import describe_instances, describe_kept_offline
 from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.health_check import describe_check_state, failing_check_remedy
-from quorate.core.explain.pending_decision import pending_decisions_of
-from quorate.core.explain.placement_cause import PlacementCause, placement_cause_of
+from quorate.core.explain.pending_decision import describe_pending_decisions
+from quorate.core.explain.placement_cause import PlacementCause, explain_placement_cause
 from quorate.core.explain.remedies import (
     step_to_end_maintenance,
     steps_to_bring_node_up,
@@ -129,10 +129,12 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
         view.intent(group.id)
     ):  # last, because a standby is rarely the reason why a group is down
         _explain_replicas(view, group, assignment, obstacles, remedies, of_owner=False)
-    next_decisions = pending_decisions_of(placement_state, group, decision_time)
+    next_decisions = describe_pending_decisions(placement_state, group, decision_time)
     owner = assignment.owner if assignment else 0
     maintenance_end = step_to_end_maintenance(view, group, owner, decision_time.wall_s) if obstacles else ""
-    arrival = placement_cause_of(view, assignment, decision_time.when) if assignment else PlacementCause("", "", ())
+    arrival = (
+        explain_placement_cause(view, assignment, decision_time.when) if assignment else PlacementCause("", "", ())
+    )
     nodes = () if is_clone_instance(group.id) else _node_ranks(placement_state, group, assignment)
     best = [one for one in nodes if one.reason is not None and one.reason.code == "by_number"]
     if assignment is not None and not obstacles and next_decisions.waits:
@@ -191,7 +193,7 @@ def _explain_cloned_group(view: ClusterView, group: GroupSpec, decision_time: De
             steps += steps_to_make_nodes_eligible(state, group, [Reason(code="copy_absent", node=one.node)])
     if view.intent(group.id).stopped_on:
         steps.append(f"start the instances that are stopped: quorate group start {shlex.quote(group.name)}")
-    next_decisions = pending_decisions_of(state, group, decision_time)
+    next_decisions = describe_pending_decisions(state, group, decision_time)
     return GroupStateExplanation(
         group=group.name,
         owner=0,

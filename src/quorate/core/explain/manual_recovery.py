@@ -21,7 +21,7 @@ from quorate.core.view.reasons import node_name
 from quorate.model.messages.message import with_node_prefix
 from quorate.model.resources.workload import Assignment, GroupSpec
 
-GROUP_REPORT_TIMEOUT_S: Final = 20.0
+OWNER_STATUS_TIMEOUT_S: Final = 20.0
 NODE_DISABLED_REASON_CODES: Final = frozenset({"node_paused", "node_draining", "node_in_maintenance"})
 
 
@@ -39,7 +39,7 @@ def manual_recovery_steps(view: ClusterView, group: GroupSpec, wall_s: float) ->
     if (
         view.owner_is_up(current)
         and view.group_status(current) is None
-        and wall_s - current.at_s >= GROUP_REPORT_TIMEOUT_S
+        and wall_s - current.at_s >= OWNER_STATUS_TIMEOUT_S
     ):
         owner = with_node_prefix(node_name(view, current.owner))
         return [f"{owner} does not react; see quorate status there, or reboot {owner}: systemctl reboot"]

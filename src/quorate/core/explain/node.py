@@ -8,8 +8,8 @@ decisions.
 from __future__ import annotations
 
 from quorate.core.authority.step_context import power_off_attestation_of
-from quorate.core.explain.pending_decision import pending_decisions_of
-from quorate.core.explain.placement_cause import describe_down_cause, placement_cause_of
+from quorate.core.explain.pending_decision import describe_pending_decisions
+from quorate.core.explain.placement_cause import describe_down_cause, explain_placement_cause
 from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_enable_move
 from quorate.core.membership.admission_rules import is_quarantine_overridden
 from quorate.core.membership.quarantine import quarantine_of
@@ -93,11 +93,11 @@ def explain_node(view: ClusterView, node: int, decision_time: DecisionTime) -> N
 def _explain_hosted_group(
     placement_state: PlacementState, spec: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> HostedGroup:
-    view, next_decisions = placement_state.view, pending_decisions_of(placement_state, spec, decision_time)
+    view, next_decisions = placement_state.view, describe_pending_decisions(placement_state, spec, decision_time)
     why = (
         ()
         if current.phase == "stop"
-        else (placement_cause_of(view, current, decision_time.when).clause.partition(" ")[2],)
+        else (explain_placement_cause(view, current, decision_time.when).clause.partition(" ")[2],)
     )
     stop_sentence = (f"it is moving to {node_name(view, current.to)}",) if current.phase == "stop" else ()
     return HostedGroup(spec.name, why, (*stop_sentence, *next_decisions.decision_sentences, *next_decisions.waits))
@@ -126,7 +126,7 @@ def _leaving_delay(
         ]
         still = f", but {join_names(sorted(up))} {'has' if len(up) == 1 else 'have'} not stopped yet" if up else ""
         return f"is moving to {node_name(view, current.to)}{still}"
-    next_decisions = pending_decisions_of(placement_state, spec, decision_time)
+    next_decisions = describe_pending_decisions(placement_state, spec, decision_time)
     own = placement_state.barred.get(current.owner)
     if waits := [wait for wait in next_decisions.waits if own is None or wait != format_reason(view, own)]:
         return "cannot leave yet: " + "; ".join(waits)

@@ -6,7 +6,7 @@ disagree.
 
 from __future__ import annotations
 
-from quorate.core.explain.placement_cause import placement_cause_of
+from quorate.core.explain.placement_cause import explain_placement_cause
 from quorate.core.failover.decide import decide_group
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.group_run.start_order import StartOrder
@@ -30,7 +30,7 @@ class PendingDecisions(LocalValue):
     """The reasons why the group does not run on the right node or is not in its desired state."""
 
 
-def pending_decisions_of(
+def describe_pending_decisions(
     placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime
 ) -> PendingDecisions:
     """Describe the decisions that the coordinator would make about `group` at `decision_time`, and any delays."""
@@ -72,7 +72,7 @@ def describe_decision(view: ClusterView, group: GroupSpec, decision: Decision, d
         return f"the instance on {node_name(view, made.owner)} will {what}"
     name = "the group" if made.group == group.id else f"group {view.groups[made.group].record.name}"
     owner = node_name(view, made.owner)
-    why = "" if made.cause == "created" else f", {placement_cause_of(view, made, decision_time.when).clause}"
+    why = "" if made.cause == "created" else f", {explain_placement_cause(view, made, decision_time.when).clause}"
     match made.phase:
         case "stop":
             return f"{name} will move from {owner} to {node_name(view, made.to)}{why}"

@@ -36,7 +36,7 @@ class PlacementCause(LocalValue):
     """The other reasons in the group's assignment record, which `clause` does not cover."""
 
 
-def placement_cause_of(view: ClusterView, current: Assignment, when: Callable[[float], str]) -> PlacementCause:
+def explain_placement_cause(view: ClusterView, current: Assignment, when: Callable[[float], str]) -> PlacementCause:
     """Return why the group was assigned to its current node. `when` formats a wall-clock time."""
     reasons = tuple(reason for reason in dict.fromkeys(current.reasons) if reason.code not in _UNINFORMATIVE)
     plain = f"because {describe_assignment_cause(current.cause)}" if current.cause else ""

@@ -54,7 +54,7 @@ from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.ranking import PlacementMode
-from quorate.core.placement.readers import hosts_upstream_primary, needs_local_read_replica
+from quorate.core.placement.readers import is_upstream_primary_node, needs_local_read_replica
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -151,7 +151,7 @@ def _follow_others(
     if not (group.affinity_enforced or reads) or group.locked_from_moving:
         return None
     found = placement_violation(placement_state, group, current.owner)
-    if found is None and reads and hosts_upstream_primary(placement_state.view, group, current.owner):
+    if found is None and reads and is_upstream_primary_node(placement_state.view, group, current.owner):
         found = Reason(code="beside_primary", node=current.owner, subject=group.reads_from)
     if found is None or found.code not in {"companions_elsewhere", "no_replica_to_read", "beside_primary"}:
         return None

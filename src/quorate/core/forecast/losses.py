@@ -55,7 +55,7 @@ def predict_loss(
     lost_voters = tuple(sorted(set(lost)))
     keeps = not needs_majority or keeps_quorum_without(view, lost_voters)
     changed_copy = view.copy_with_writes(
-        declare_down_writes(view, {node for node in lost_voters if node != QUORUM_RESOURCE_VOTER_ID})
+        node_down_writes(view, {node for node in lost_voters if node != QUORUM_RESOURCE_VOTER_ID})
     )
     waiting = tuple(
         group
@@ -106,7 +106,7 @@ def _net_steps(before: ClusterView, after: ClusterView, found: Prediction) -> It
         yield ForecastStep(group, what, source, target, cause, reasons, delays=decided.delays if decided else ())
 
 
-def declare_down_writes(view: ClusterView, lost: set[int]) -> list[tuple[str, bytes]]:
+def node_down_writes(view: ClusterView, lost: set[int]) -> list[tuple[str, bytes]]:
     """Return the writes, as (key, value), with which the cluster would declare these nodes down."""
     up = view.authority.up()
     made: list[tuple[str, bytes]] = []

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import Counter
 from functools import cached_property
 
-from quorate.core.eligibility.unit_control import systemd_units_of, uncontrolled_unit_reason
+from quorate.core.eligibility.unit_control import systemd_unit_names, uncontrolled_unit_reason
 from quorate.core.group_run.unmanaged import unmanaged_server_obstacle
 from quorate.core.view.clones import clone_dependency_obstacle
 from quorate.core.view.cluster_view import ClusterView
@@ -59,7 +59,7 @@ class StartOrder:
         members = self.view.resources_of.get(group.id, {}).values()
         if (unmanaged := unmanaged_server_obstacle(self.view, now.owner, members)) is not None:
             return StartWait(unmanaged)
-        units = systemd_units_of(members)
+        units = systemd_unit_names(members)
         if units and (uncontrolled := uncontrolled_unit_reason(self.view, now, units)) is not None:
             return StartWait(uncontrolled)
         if (

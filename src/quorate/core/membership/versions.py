@@ -52,7 +52,7 @@ def functional_level(view: ClusterView) -> int:
     return view.cluster.record.functional_level if view.cluster is not None else 1
 
 
-def newer_properties(kind: str, names: Iterable[str], release: int) -> list[str]:
+def properties_added_after(kind: str, names: Iterable[str], release: int) -> list[str]:
     """Return those properties in `names` that were added to the object type `kind` after `release`."""
     return [name for name in names if release < PROPERTY_FUNCTIONAL_LEVELS.get((kind, name), 0)]
 
@@ -61,7 +61,7 @@ def functional_level_problems(view: ClusterView, kind: str, names: Iterable[str]
     """Return a problem for each property in `names` that needs a higher functional level than the cluster's."""
     return [
         error("property_needs_level", where=name, property=name, level=PROPERTY_FUNCTIONAL_LEVELS[kind, name])
-        for name in newer_properties(kind, names, functional_level(view))
+        for name in properties_added_after(kind, names, functional_level(view))
     ]
 
 

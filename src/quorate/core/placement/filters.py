@@ -16,7 +16,7 @@ from typing import Final
 
 from quorate.core.eligibility.checks import missing_label_reason
 from quorate.core.eligibility.missing_types import missing_type_reason, possibly_missing_types, unreported_type_reason
-from quorate.core.eligibility.unit_control import missing_unit_reason, systemd_units_of
+from quorate.core.eligibility.unit_control import missing_unit_reason, systemd_unit_names
 from quorate.core.placement.readers import needs_local_read_replica, read_replica_obstacle
 from quorate.core.placement.replicas import replica_obstacle
 from quorate.core.placement.state import EVACUATION_REASON_CODES, PlacementState
@@ -206,7 +206,7 @@ def placement_requirements(
     return Requirements(
         frozenset({own}) & (allowed_nodes(members) or {own}) if own else allowed_nodes(members),
         group.needs_labels,
-        systemd_units_of(members.values()),
+        systemd_unit_names(members.values()),
         possibly_missing_types(placement_state.view, members.values()),
         runs and enforces_anti_affinity(placement_state, group),
         runs and bool(group.anti_affinity_class_names),

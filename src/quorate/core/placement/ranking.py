@@ -12,7 +12,7 @@ from typing import Literal
 
 from quorate.core.eligibility.checks import node_check_obstacle, node_check_penalty, node_check_report
 from quorate.core.placement.filters import affinity_nodes, anti_affinity_conflict, enforces_anti_affinity
-from quorate.core.placement.readers import hosts_upstream_primary, needs_local_read_replica
+from quorate.core.placement.readers import is_upstream_primary_node, needs_local_read_replica
 from quorate.core.placement.replicas import is_stalled
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.occupancy import ANTI_AFFINITY, SPREAD
@@ -70,7 +70,7 @@ def ranking_rules(
     if needs_local_read_replica(placement_state.view, group):
         found.append(
             RankingRule(
-                [hosts_upstream_primary(placement_state.view, group, node) for node in nodes], partial(_reads, group)
+                [is_upstream_primary_node(placement_state.view, group, node) for node in nodes], partial(_reads, group)
             )
         )
     if group.preferred_owners:

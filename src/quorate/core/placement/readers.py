@@ -18,7 +18,7 @@ def needs_local_read_replica(view: ClusterView, group: GroupSpec) -> bool:
 
 def read_replica_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason if `node` has no usable replica of the group named in `reads_from`; otherwise None."""
-    if hosts_upstream_primary(view, group, node):
+    if is_upstream_primary_node(view, group, node):
         return None
     source = view.find(view.groups, group.reads_from)
     for spec in view.resources_of.get(source.id, {}).values() if source is not None else ():
@@ -30,7 +30,7 @@ def read_replica_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Rea
     return Reason(code="no_replica_to_read", node=node, subject=group.reads_from)
 
 
-def hosts_upstream_primary(view: ClusterView, group: GroupSpec, node: int) -> bool:
+def is_upstream_primary_node(view: ClusterView, group: GroupSpec, node: int) -> bool:
     """Return True if `node` has the primary of the group from which `group` reads (`reads_from`)."""
     source = view.find(view.groups, group.reads_from)
     assignment = view.assignments.get(source.id) if source is not None else None

@@ -77,7 +77,7 @@ def detect_local_rollback(
     return LogRollback((node,)) if remembered_log is not None and own.is_older_than(remembered_log) else None
 
 
-def rollback_requiring_stop(
+def detect_running_rollback(
     own: RaftLogPosition | None, heard: Collection[PeerObservation], voters: int, *, led: bool
 ) -> LogRollback | None:
     """Return `LogRollback` if the running etcd member must stop because its log was rolled back, or None.

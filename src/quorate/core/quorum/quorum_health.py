@@ -22,7 +22,7 @@ def voter_name(view: ClusterView, voter: int) -> str:
     return WITNESS_HOST_NAME if view.quorum_spec.kind == "witness" else QUORUM_RESOURCE_NAME
 
 
-def storage_vote_obstacle(view: ClusterView) -> str:
+def quorum_vote_obstacle(view: ClusterView) -> str:
     """Return why the quorum storage or witness host must not get an etcd vote yet; empty if it may.
 
     Quorum storage gets a vote only if all nodes that are up can use it, and see the same storage.
@@ -66,7 +66,7 @@ def quorum_storage_problem(view: ClusterView) -> str:
     """Return a message about a fault of the quorum storage or witness; an empty string if it works."""
     if view.quorum_spec.model == "light_witness":
         return light_witness_problem(view)
-    violation = storage_vote_obstacle(view)
+    violation = quorum_vote_obstacle(view)
     if violation or view.quorum_spec.kind != "witness":
         return violation
     quorum_report = view.quorum_member_report()

@@ -65,7 +65,7 @@ class DurabilityPolicy(LocalValue, kw_only=True):
         return CommitQuorum(members=members, copies=max(self.required, min(self.synchronous, len(members))))
 
 
-def record_before_promotion(
+def pre_promotion_record(
     record: ReplicationRecord, policy: DurabilityPolicy, available: Collection[int]
 ) -> ReplicationRecord:
     """Return the replication record that etcd must hold before a replica is promoted to primary.

@@ -32,7 +32,7 @@ _PAST: Final = {
 }
 
 
-def reason_sentence(reason: Reason, name_of: NodeNameLookup, *, past: bool = False) -> str:
+def reason_phrase(reason: Reason, name_of: NodeNameLookup, *, past: bool = False) -> str:
     """Format a reason as text, with neither an initial capital nor a final period."""
     message = REASONS.get(reason.code)
     if message is None:
@@ -90,9 +90,9 @@ def node_label(view: ClusterView, node: int) -> str:
 
 def format_reason(view: ClusterView, reason: Reason) -> str:
     """Format a reason as text, with the node names from `view`."""
-    return reason_sentence(reason, lambda node: node_name(view, node))
+    return reason_phrase(reason, lambda node: node_name(view, node))
 
 
 def format_past_reason(view: ClusterView, reason: Reason) -> str:
     """Format the reason for an earlier decision in the past tense, because it may no longer be true."""
-    return reason_sentence(reason, lambda node: node_name(view, node), past=True)
+    return reason_phrase(reason, lambda node: node_name(view, node), past=True)

@@ -27,7 +27,7 @@ from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import KERNEL_ENFORCED_HANDLE_KINDS, resolve_properties, secret_values
-from quorate.resource_host.facilities.address_table import LIFETIME_RENEW_INTERVAL_S
+from quorate.resource_host.facilities.address_table import ADDRESS_RENEW_INTERVAL_S
 from quorate.resources import find_type
 from quorate.resources.loading.custom_types import load_type_class
 from quorate.runtime.clock import boot_time_s
@@ -339,9 +339,9 @@ class ConformanceTest:
     async def refresh_addresses(self) -> None:
         """Keep renewing the kernel lifetimes of the resource's IP addresses, as a real node does."""
         while True:
-            await asyncio.sleep(LIFETIME_RENEW_INTERVAL_S / 2)
+            await asyncio.sleep(ADDRESS_RENEW_INTERVAL_S / 2)
             if self._context is not None:
-                self._context.address_table.refresh(boot_time_s(), LIFETIME_RENEW_INTERVAL_S)
+                self._context.address_table.refresh(boot_time_s(), ADDRESS_RENEW_INTERVAL_S)
 
 
 def _invalid_value(definition: PropertyDefinition) -> PropertyValue:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
-from quorate.core.membership.versions import newer_properties
+from quorate.core.membership.versions import properties_added_after
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import LocalValue, replace
 from quorate.model.cluster.versions import PROTOCOL_RELEASE
@@ -289,7 +289,7 @@ class HostConnection:
         return channel.ControlResponse(request, problem="the resource is busy, or its host does not respond")
 
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:
-        if unknown := newer_properties(spec.type, spec.properties, self._release):  # it would refuse all changes
+        if unknown := properties_added_after(spec.type, spec.properties, self._release):  # it would refuse all changes
             spec = replace(
                 spec, stored_properties={name: one for name, one in spec.properties.items() if name not in unknown}
             )

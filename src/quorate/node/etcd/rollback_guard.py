@@ -23,9 +23,9 @@ from quorate.core.quorum.member_rollback import (
     decide_member_start,
     detect_local_rollback,
     detect_rollback,
+    detect_running_rollback,
     has_majority_without_member,
     peers_seem_to_have_quorum,
-    rollback_requiring_stop,
 )
 from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.model.quorum.member_log import RaftLogPosition
@@ -288,7 +288,7 @@ class RollbackGuard:
             return
         if self._last_progress is not None and detect_rollback(self._own, report.heard) is not None:
             led = await self._has_leader()
-            older = rollback_requiring_stop(self._own, self._context.heard(), self._total_votes(), led=led)
+            older = detect_running_rollback(self._own, self._context.heard(), self._total_votes(), led=led)
             if older is not None:
                 await self._block_member(older)
         if (

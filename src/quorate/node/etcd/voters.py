@@ -15,7 +15,7 @@ from quorate.adapters.etcd.messages import Member
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.quorum import votes
 from quorate.core.quorum.light_witness_view import is_evicted_and_down, must_remove_etcd_member, should_give_up_vote
-from quorate.core.quorum.quorum_health import forced_out_voters, storage_vote_obstacle
+from quorate.core.quorum.quorum_health import forced_out_voters, quorum_vote_obstacle
 from quorate.core.quorum.vote_of_stopping_node import should_drop_vote_on_stop
 from quorate.core.quorum.votes import NodeVote, StoreMember, VoteState
 from quorate.core.view.cluster_view import ClusterView
@@ -147,7 +147,7 @@ class VoterTask:
             lacks_data=storage_status is not None and storage_status.lacks_data,
             is_empty=not holder
             and any(one and one.code == "quorum_storage_empty" for one in map(view.quorum_status, up)),
-            violation=storage_vote_obstacle(view),
+            violation=quorum_vote_obstacle(view),
             record_open=self._record_open(),
             dynamic=spec.dynamic_votes,
             lower_priority=spec.lower_priority_node,

@@ -36,7 +36,7 @@ FREEZE_LOG_PREFIX: Final = "the lease expired; frozen groups"
 CHECK_INTERVAL_S: Final = 0.01
 """Seconds between checks that everything is frozen or dead."""
 ESCAPED_PROCESS_SCAN_INTERVAL_S: Final = 1.0
-NFT_BLOCK_THRESHOLD_IPS: Final = 50
+MAX_IPS_WITHOUT_NFT_BLOCK: Final = 50
 """Up to this many addresses, removing them is faster than having the address guard block them."""
 
 _PROGRAMS: Final = (ProcessHandle, CgroupHandle, UnitHandle)
@@ -107,7 +107,7 @@ class Freezer:
             if routes is None:
                 log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are killed")
                 self._exclude_groups_of(addresses)
-            if len(addresses) <= NFT_BLOCK_THRESHOLD_IPS or not block_addresses():
+            if len(addresses) <= MAX_IPS_WITHOUT_NFT_BLOCK or not block_addresses():
                 self._remove_addresses()
         self._remove_addresses()
         left = set(list_static_routes() or ()) if routes else set()

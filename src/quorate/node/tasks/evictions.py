@@ -17,7 +17,7 @@ from quorate.node.log import log
 from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 0.3
-ORPHAN_MEMBER_CHECK_COUNT: Final = 40
+ORPHAN_SWEEPS_PER_EVICTION: Final = 40
 
 
 class EvictionTask:
@@ -72,7 +72,7 @@ class EvictionTask:
             case EvictionTransaction(guards=guards, writes=writes, removes=removes):
                 committed = await self._store.commit(guards, writes)
                 if removes and committed.succeeded:
-                    self._sweeps = ORPHAN_MEMBER_CHECK_COUNT
+                    self._sweeps = ORPHAN_SWEEPS_PER_EVICTION
                     log.info("eviction", detail=f"{with_node_prefix(known.record.name)} was evicted")
 
     async def _remove_orphan_members(self, members: tuple[Member, ...]) -> None:

@@ -16,7 +16,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.runtime.threads import in_thread
 
-SAVE_INTERVAL_S: Final = 0.3
+REVISION_SAVE_INTERVAL_S: Final = 0.3
 STORE_READ_TIMEOUT_S: Final = 1.0
 
 
@@ -54,7 +54,7 @@ class LastReadRevisionTask:
         """Write the last store revision that this node has read to disk whenever it advances. Never returns."""
         written = self._previous
         while True:
-            await self._context.wait_for_next_check(SAVE_INTERVAL_S)
+            await self._context.wait_for_next_check(REVISION_SAVE_INTERVAL_S)
             position, formed = self._view.position, self._view.formed.revision if self._view.formed else 0
             if not position.revision:
                 continue

@@ -21,7 +21,7 @@ from quorate.core.quorum.member_rollback import (
     StartDecision,
     decide_member_start,
     detect_local_rollback,
-    rollback_requiring_stop,
+    detect_running_rollback,
 )
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
@@ -85,7 +85,7 @@ class WitnessRollbackGuard:
         """
         await self._seen.newest(log, save=True)
         heard = await self._query_all(log, nodes, in_use=True)
-        return rollback_requiring_stop(log, heard, len(nodes) + 1, led=has_leader) is None
+        return detect_running_rollback(log, heard, len(nodes) + 1, led=has_leader) is None
 
     async def _query_all(
         self, log: RaftLogPosition, nodes: tuple[WitnessPeerNode, ...], *, in_use: bool

@@ -30,8 +30,8 @@ from quorate.runtime.clock import boot_time_s
 from quorate.sdk.facilities import HoldRefused
 from quorate.wire.lease_page import address_lifetime_s
 
-LIFETIME_RENEW_INTERVAL_S: Final = 2.0
-MIN_CACHE_TTL_S: Final = 0.2
+ADDRESS_RENEW_INTERVAL_S: Final = 2.0
+MIN_INTERFACE_CACHE_TTL_S: Final = 0.2
 MAX_CACHE_RELOAD_TIME_RATIO: Final = 0.05
 """The maximum fraction of time spent reloading the interface cache, which is slow with hundreds of addresses."""
 
@@ -87,7 +87,9 @@ class AddressTable:
             with self._lock:
                 self._links, self._cached = self._routes().links(), dict.fromkeys(self._routes().addresses())
             ended_s = boot_time_s()
-            self._cached_until_s = ended_s + max(MIN_CACHE_TTL_S, (ended_s - began_s) / MAX_CACHE_RELOAD_TIME_RATIO)
+            self._cached_until_s = ended_s + max(
+                MIN_INTERFACE_CACHE_TTL_S, (ended_s - began_s) / MAX_CACHE_RELOAD_TIME_RATIO
+            )
 
     def is_present(self, address: InterfaceAddress) -> bool:
         """Return True if this node has the address on this interface."""
@@ -134,7 +136,7 @@ class AddressTable:
     def refresh(self, now_s: float, lease_left_s: float) -> None:
         """Extend the kernel lifetime of each virtual IP if the node's lease is valid. Runs in the watchdog thread."""
         self._lifetime_s = int(address_lifetime_s(lease_left_s))
-        if not lease_left_s or not self._held or now_s < self._renewed_s + LIFETIME_RENEW_INTERVAL_S:
+        if not lease_left_s or not self._held or now_s < self._renewed_s + ADDRESS_RENEW_INTERVAL_S:
             return
         self._renewed_s = now_s
         with self._lock:

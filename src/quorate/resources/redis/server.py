@@ -24,7 +24,7 @@ from quorate.resources.redis.state import (
     INFO_COMMAND,
     READ_STATE_COMMAND,
     RedisState,
-    estimate_deleted_state,
+    estimate_redis_state,
     parse_state,
 )
 from quorate.resources.server_ports import IPV4_WILDCARD, IPV6_WILDCARD, PortChecker
@@ -347,7 +347,7 @@ class Server:
 
     async def _lost_state(self) -> RedisState | None:
         noted = await self._call(shell_command(READ_DATASET_ID_SCRIPT, self.settings.data_directory))
-        return estimate_deleted_state(await self.send(*INFO_COMMAND), self._known, noted.output.strip())
+        return estimate_redis_state(await self.send(*INFO_COMMAND), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:
         """Store the dataset id and version in Redis, even if `maxmemory` blocks writes. May raise CommandFailed."""

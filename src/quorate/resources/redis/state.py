@@ -20,7 +20,7 @@ from quorate.sdk.replicated_type import ReplicaPosition
 READ_STATE_COMMAND: Final = ("FCALL_RO", "quorate_state", "0")
 """The command whose output `parse_state` parses."""
 INFO_COMMAND: Final = ("INFO", "replication", "persistence", "keyspace")
-"""The command whose output `estimate_deleted_state` parses."""
+"""The command whose output `estimate_redis_state` parses."""
 MAX_REPLICA_LAG_S: Final = 3
 """Replicas acknowledge every second. One whose lag exceeds this no longer counts as a follower."""
 
@@ -92,7 +92,7 @@ def parse_state(text: str) -> RedisState | None:
         return None
 
 
-def estimate_deleted_state(details: str, known: RedisState | None, stored_identity: str) -> RedisState | None:
+def estimate_redis_state(details: str, known: RedisState | None, stored_identity: str) -> RedisState | None:
     """Estimate a Redis server's replication state after a client has deleted Quorate's Lua function.
 
     The estimated position is a lower bound. Return None if the server may also have lost its data. `details` is the

@@ -14,7 +14,7 @@ from quorate.core.replication.durability import (
     DurabilityPolicy,
     WriteReplicationRecord,
     next_durability_step,
-    record_before_promotion,
+    pre_promotion_record,
 )
 from quorate.files.drbd import DrbdStatus
 from quorate.model.base import replace
@@ -207,7 +207,7 @@ class Node:
             await self._write(seen, record, first)
         elif replica.may_promote(self.number, record, status):
             is_alone = self._is_not_followed or (status.is_exact and self.disk.must_start_alone())
-            if (needed := record_before_promotion(record, POLICY, () if is_alone else REPLICAS)) != record:
+            if (needed := pre_promotion_record(record, POLICY, () if is_alone else REPLICAS)) != record:
                 await self._write(seen, record, needed)
             else:
                 await self._promote(seen, record, status)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Collection, Mapping
 
-from quorate.core.replication.durability import DurabilityPolicy, record_before_promotion
+from quorate.core.replication.durability import DurabilityPolicy, pre_promotion_record
 from quorate.model.base import replace
 from quorate.model.resources.replication import DurabilityRecord, ReplicationRecord
 from simulator.replication.replicas import Node, Primary
@@ -64,7 +64,7 @@ class Policies:
 
     def record_for_start(self, node: int, record: ReplicationRecord, available: Collection[int]) -> ReplicationRecord:
         """Return the record with which the primary on this node can start."""
-        wanted = record_before_promotion(record, self.of(node, at_start=True), available)
+        wanted = pre_promotion_record(record, self.of(node, at_start=True), available)
         if self._broken is Broken.STARTS_WITHOUT_RECORD and wanted.durability[-1].setting.copies:
             alone = DurabilityRecord(primary=node)
             kept = (one for one in wanted.durability if one != alone or one in record.durability)

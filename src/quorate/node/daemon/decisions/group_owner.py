@@ -10,7 +10,7 @@ from collections.abc import Callable
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import CommitRequest, Outcome, ResponseOutcome
-from quorate.core.eligibility.unit_control import systemd_units_of, uncontrolled_unit_reason
+from quorate.core.eligibility.unit_control import systemd_unit_names, uncontrolled_unit_reason
 from quorate.core.failover.hanging_disk import HUNG_DISK_RESET_DELAY_S, may_reset_node
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.group_run import GroupController
@@ -151,7 +151,7 @@ class LocalGroupManager:
         may_start = lease_valid and up and self._may_start(run, assignment, order, now)
         # A unit that is added to a running group can still run on other nodes, too.
         stopped = (spec for r, spec in members.items() if r not in run.resources or run.resources[r].state == "offline")
-        may_start = may_start and uncontrolled_unit_reason(self._view, assignment, systemd_units_of(stopped)) is None
+        may_start = may_start and uncontrolled_unit_reason(self._view, assignment, systemd_unit_names(stopped)) is None
         idle = (
             spec for r, spec in members.items() if r not in run.resources or run.resources[r].state in STOPPED_STATES
         )

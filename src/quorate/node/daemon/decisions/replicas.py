@@ -24,7 +24,7 @@ from quorate.core.replication.durability import (
     PendingSyncSetting,
     WriteReplicationRecord,
     next_durability_step,
-    record_before_promotion,
+    pre_promotion_record,
 )
 from quorate.core.replication.replica import (
     CloseReplica,
@@ -288,7 +288,7 @@ class ReplicaManager:
         if record.durability[-1].primary != self._node:
             return record
         available = () if state.is_not_followed else self._view.authority.up()
-        return record_before_promotion(record, durability_policy_of(self._view, spec), available)
+        return pre_promotion_record(record, durability_policy_of(self._view, spec), available)
 
     def _has_reported(self, resource: str, data: str) -> bool:
         """Return True if etcd records that this node has an intact replica of the data set `data`."""

@@ -17,7 +17,7 @@ from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
 WRITE_CHECK_INTERVAL_S: Final = 5.0
-UNLIMITED_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
+WRITE_CHECK_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 """Effectively no timeout: a process that is blocked on a disk cannot be killed anyway."""
 CHECK_DISKS_SCRIPT: Final = read_script(__file__, "check-disks")
 _FAULTS: Final = ("Input/output error", "Read-only file system", "Structure needs cleaning")
@@ -44,7 +44,7 @@ class DiskWriteChecker:
             if self._server.running:
                 directory = self._server.settings.data_directory
                 result = await self._server.run(
-                    *shell_command(CHECK_DISKS_SCRIPT, directory), limit_ms=UNLIMITED_TIMEOUT_MS
+                    *shell_command(CHECK_DISKS_SCRIPT, directory), limit_ms=WRITE_CHECK_TIMEOUT_MS
                 )
                 self._error = next((fault for fault in _FAULTS if fault in result.output), "")
 
