@@ -1,4 +1,4 @@
-"""Copy the locked libraries out of this Python's environment: python libraries.py REQUIREMENTS FOLDER.
+"""Copy the locked libraries out of this Python's environment: python libraries.py REQUIREMENTS DIRECTORY.
 
 Each installed library must have the locked version, and each of its files the hash that its list of files names. So
 a library that somebody has changed for a test does not get into a package.

@@ -1,4 +1,4 @@
-"""Write one manual page for each command of `quorate`: python manuals.py FOLDER VERSION.
+"""Write one manual page for each command of `quorate`: python manuals.py DIRECTORY VERSION.
 
 The pages have the same texts as `--help`.
 """

@@ -1,8 +1,8 @@
 """Make the part of the package that is not Quorate: Python, the libraries and etcd, with their licences.
 
-    python packaging/runtime.py FOLDER [--local] [--etcd FILE]
+    python packaging/runtime.py DIRECTORY [--local] [--etcd FILE]
 
-With `--local`, Python and etcd are those of this machine, and nothing is downloaded. `FOLDER/components.json` lists
+With `--local`, Python and etcd are those of this machine, and nothing is downloaded. `DIRECTORY/components.json` lists
 everything that the directory contains, in the format CycloneDX.
 """
 

@@ -1,6 +1,6 @@
 /* With this library, the monotonic clock of a program runs QUORATE_LAB_SLOW times more slowly, and its waits take longer.
  * In QEMU, this slows every emulated timer and the watchdog, so a machine gets more work done in each of its own seconds.
- * Commands on the lab's client get the library, too, so that their time limits fit the machines.
+ * Commands on the lab's client get the library, too, so that their timeouts fit the machines.
  *
  * Waiting need not be slow. As a program, this file moves the clock forward whenever the computer has nothing to do.
  * The file that QUORATE_LAB_SKIPPED names has the sum of these steps in nanoseconds, so all machines have one time. */

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Creates the shared directory on its disk.
-# Arguments: DEVICE FOLDER
+# Arguments: DEVICE DIRECTORY
 set -e
 mkdir /run/files
 mount "$1" /run/files

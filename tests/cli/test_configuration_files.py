@@ -247,7 +247,7 @@ def test_one_file_can_move_change_and_remove_everything_at_once(files: Files) ->
     assert "  ops:\n    mode: webhook\n" in exported
     assert "chat.example" not in exported
     files.apply(EDITED.partition("alert_receivers:")[0])
-    assert "nobody is told about problems" in files.line.run("alert", "list")
+    assert "there are no alert receivers" in files.line.run("alert", "list")
 
 
 @pytest.mark.needs("ocf")

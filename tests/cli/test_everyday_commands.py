@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from pathlib import Path
 
 from in_memory.command_line import CommandLine
 from in_memory.lossy_networks import add_networks
@@ -67,3 +68,22 @@ def test_status_shows_virtual_ips_and_internals_only_with_verbose(line: CommandL
     for word in ("epoch", "revision", "METRIC"):
         assert word not in line.run("status")
         assert word in line.run("status", "--verbose")
+
+
+def test_removed_service_leaves_no_dependency_behind_until_it_is_reverted(line: CommandLine, tmp_path: Path) -> None:
+    for name in ("db", "cache", "web"):
+        line.run("add", name, "--program", "/bin/true", "user=root", "--no-start")
+    line.run("group", "depends-on", "web", "[db] and [cache]")
+    before = line.run("config", "export")
+    line.run("remove", "db", "--yes")
+    (file := tmp_path / "cluster.yaml").write_text(line.run("config", "export"))
+    assert "depends_on: '[cache]'" in file.read_text()
+    line.run("diff", "-f", str(file))
+    line.run("history", "revert", json.loads(line.run("history", "list", "--json"))["changes"][0]["id"])
+    assert line.run("config", "export") == before
+
+
+def test_mistyped_service_and_event_id_are_refused_with_a_remedy(line: CommandLine) -> None:
+    line.run("add", "web", "--program", "/bin/true", "user=root", "--no-start")
+    assert "did you mean web?" in line.run("logs", "wbe", status=2)
+    assert "--json" in line.run("events", "--after", "zz", status=2)

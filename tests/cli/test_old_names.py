@@ -167,6 +167,8 @@ def test_old_property_names_have_their_effect_and_warn(line: CommandLine) -> Non
         "resource set one probe_limit_ms@node2=1s": "probe_timeout_ms@node2",
         "resource set one probe_limit_ms@node2=1000": "probe_timeout_ms@node2",
         "config set resource/one probe_limit_ms=300": "probe_timeout_ms",
+        "alert create ops --mail a@example.com --kind copies_missing": "instances_missing",
+        "alert set ops --kind database_silent": "store_unresponsive",
         "add web --program /bin/true user=root working_folder=/srv --no-start": "working_directory",
     }.items():
         result = invoke(line, words)
@@ -176,8 +178,9 @@ def test_old_property_names_have_their_effect_and_warn(line: CommandLine) -> Non
     for text in ("backup_directory: /srv/backups", "suspend_timeout_s: 8", "@node2: 1", "working_directory: /srv"):
         assert text in exported
     assert "given twice" in line.run("group", "set", "a", "copies=2", "instances=3", status=2)
+    assert "given twice" in line.run("resource", "set", "one", "way=arp", "mode=routed", status=2)
     changes = json.loads(line.run("history", "list", "--json"))["changes"]
-    assert "properties.probe_timeout_ms" in line.run("history", "show", changes[1]["id"], "--json")
+    assert "properties.probe_timeout_ms" in line.run("history", "show", changes[3]["id"], "--json")
 
 
 def test_file_with_old_names_applies_with_a_warning_for_each(line: CommandLine, tmp_path: Path) -> None:
@@ -185,10 +188,14 @@ def test_file_with_old_names_applies_with_a_warning_for_each(line: CommandLine, 
     result = invoke(line, f"apply -f {file}")
     assert (result.exit_code, result.stderr.count("[name_deprecated")) == (0, 6), result.output
     assert "line 8" in result.stderr
+    assert all(re.search(rf"(?m)^ +{name} ", result.stdout) for name in ("mode", "instances", "suspend_timeout_s"))
     exported = line.run("config", "export")
     for text in ("backup_directory", "mode: mail", "needs_instance_of", "instances: all", "mode: routed"):
         assert text in exported
-    line.run("diff", "-f", str(file))
+    result = invoke(line, f"diff -f {file}")
+    assert (result.exit_code, result.stderr.count("[name_deprecated")) == (0, 6), result.output
+    file.write_text(OLD_FILE.replace("way: mail", "way: mail, mode: command"))
+    assert "given twice" in line.run("apply", "-f", str(file), status=2)
 
 
 @pytest.mark.parametrize(("old", "new"), old_names.ALERT_KINDS.items())

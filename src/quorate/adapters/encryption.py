@@ -94,7 +94,7 @@ def derive_passphrase_key(pass_phrase: str, form: ScryptParameters) -> str:
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
     if replace(form, salt=b"") != ScryptParameters(salt=b"") or len(form.salt) != SALT_BYTES:
-        raise DecryptionError("the archive has no valid data about its pass phrase")
+        raise DecryptionError("the archive has no valid data about its passphrase")
     key = Scrypt(salt=form.salt, length=KEY_BYTES, n=form.n, r=form.r, p=form.p).derive(pass_phrase.encode())
     return f"{PASSPHRASE_KEY_NAME} {key.hex()}\n"
 

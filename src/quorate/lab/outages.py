@@ -3,8 +3,8 @@
 An outage is a long gap between two successful probes. It is measured from the earlier probe's request to the later
 probe's response, so it is never underestimated.
 
-A service cannot fail over and back within `SPLIT_BRAIN_WINDOW_MS`. So if nodes A, B and A respond in that order within this
-time, both nodes were active at once.
+A service cannot fail over and back within `SPLIT_BRAIN_WINDOW_MS`. So if nodes A, B and A respond in that order within
+this time, both nodes were active at once.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverVie
 def receivers_page(found: AlertReceiverList) -> Page:
     """Format the list of alert receivers."""
     if not found.receivers:
-        return Page((Section(sentences=("nobody is told about problems",)),))
+        return Page((Section(sentences=("there are no alert receivers",)),))
     rows = tuple((one.name, one.mode, receiver_target(one), *_filters(one)) for one in found.receivers)
     return Page((Section(table=Table(("receiver", "mode", "target", "from severity", "kinds"), rows)),))
 

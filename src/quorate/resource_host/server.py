@@ -112,7 +112,7 @@ class CommandServer:
             try:
                 attempt.connect(str(path))
             except OSError:
-                path.unlink(missing_ok=True)  # noqa: ASYNC240 - nobody listens: left over from a former host
+                path.unlink(missing_ok=True)  # noqa: ASYNC240 - nobody listens: left over from a previous host
             else:
                 raise FileExistsError(f"another resource host already listens at {path}")
         before = os.umask(0o177)

@@ -96,7 +96,7 @@ def _kill_processes(cgroup: Path) -> int:
             others = {int(pid) for pid in (cgroup / "cgroup.procs").read_text().split()} - {os.getpid()}
             for pid in others:
                 with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)  # noqa: TID251 - of its own control group
+                    os.kill(pid, signal.SIGKILL)  # noqa: TID251 - of its own cgroup
             killed |= others
             unreaped = {pid for pid in unreaped | others if not _reap(pid)}
             if not others and not unreaped:

@@ -74,7 +74,7 @@ class CgroupSandbox(Sandbox):
             with contextlib.suppress(ProcessLookupError):
                 if target in {KILL_TARGET_ALL, pid, -os.getpgid(pid)}:
                     for number in signals:
-                        signal.pidfd_send_signal(handle, number)  # noqa: TID251 - in its control group
+                        signal.pidfd_send_signal(handle, number)  # noqa: TID251 - in its cgroup
             os.close(handle)
 
     def _handles(self) -> dict[int, int]:

@@ -262,7 +262,7 @@ class LockedDirectory:
 
         return await storage.worker.run(probe)
 
-    async def give_up(self, *, permanently: bool = False) -> None:  # noqa: ARG002 - a folder needs no protection
+    async def give_up(self, *, permanently: bool = False) -> None:  # noqa: ARG002 - a directory needs no protection
         """Mark the quorum directory as released if it is still writable, and then unlock it."""
         with contextlib.suppress(StorageLost):
             await self._write(self.claim, yielded=True)

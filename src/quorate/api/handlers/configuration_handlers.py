@@ -69,7 +69,7 @@ async def compare_configuration_file(call: ApiCall[ConfigurationRequest]) -> Con
     if content.problems:
         raise Refused(_with_line_numbers(content, content.problems))
     objects, problems = compare_configuration(call.context.view, wanted, call.step_context())
-    shown = truncate_problems(_with_line_numbers(content, problems))
+    shown = truncate_problems(_with_line_numbers(content, (*content.warnings, *problems)))
     return ConfigurationDifference(as_of=cache_freshness(call.context), objects=objects, problems=shown)
 
 

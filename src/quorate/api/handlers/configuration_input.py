@@ -77,10 +77,13 @@ class _Reader:
         self.warnings: list[Problem] = []
 
     def with_current_names(self, owner: str, values: Mapping[str, Any], path: str) -> dict[str, Any]:
-        """Rename the deprecated properties in `values`, with a warning. Skip any whose new name is also present."""
+        """Replace deprecated property names, with a warning for each."""
         self.warnings += deprecation_warnings(owner, values, path)
         names = {key: current_property_name(owner, key) for key in values}
-        return {key if name in values else name: values[key] for key, name in names.items()}
+        for key, name in names.items():
+            if key != name and name in values:
+                self.problems.append(error("property_given_twice", where=f"{path}.{key}", property=name))
+        return {name: values[key] for key, name in names.items()}
 
     def maps(self, section: object, path: str) -> list[tuple[str, dict[str, Any], str]]:
         """Return (name, settings, path) for each object in a section of the configuration file."""

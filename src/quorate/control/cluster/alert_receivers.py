@@ -34,7 +34,7 @@ from quorate.model.base import replace
 from quorate.model.messages.catalogue import is_known_code
 from quorate.model.monitoring.alerts import INCIDENT_ALERT_KIND, Alert, AlertDeliveryState, AlertMode, AlertReceiver
 from quorate.model.old_names import ALERT_KINDS
-from quorate.model.problems import Problem, Refused, error, quote_name
+from quorate.model.problems import Problem, Refused, error, quote_name, warning
 from quorate.model.records import unchanged_guard
 from quorate.ports.alerts import AlertMessage
 from quorate.ports.secret_keys import DecryptionError
@@ -86,9 +86,8 @@ def create_receiver(
         raise Refused(problems)
     key = _key(request.name)
     made = with_secrets(receiver, request.secrets, change_context)
-    change = Transaction(
-        (unchanged_guard(key, None),), (put(key, made),), ChangeResult(id=request.name, name=request.name)
-    )
+    result = ChangeResult(id=request.name, name=request.name, warnings=_deprecated_kinds(made))
+    change = Transaction((unchanged_guard(key, None),), (put(key, made),), result)
     return with_audit(change, change_context, "create", "alert_receiver")
 
 
@@ -174,7 +173,9 @@ def change_receiver(
     if problems:
         raise Refused(problems)
     changed = with_secrets(changed, new_secrets, change_context)
-    result = ChangeResult(id=receiver.name, name=receiver.name, changed=changed != receiver)
+    result = ChangeResult(
+        id=receiver.name, name=receiver.name, changed=changed != receiver, warnings=_deprecated_kinds(changed)
+    )
     if changed == receiver:
         return no_change(result)
     key = _key(receiver.name)
@@ -199,6 +200,11 @@ def find_receiver(view: ClusterView, name: str) -> AlertReceiver:
         names = [entry.record.name for entry in view.alert_receivers.values()]
         raise Refused([unknown_name_error("alert_receiver", name, names, "alert_receiver")])
     return known.record
+
+
+def _deprecated_kinds(receiver: AlertReceiver) -> tuple[Problem, ...]:
+    old = (kind for kind in receiver.kinds if kind in ALERT_KINDS)
+    return tuple(warning("name_deprecated", where="kinds", old=kind, new=ALERT_KINDS[kind]) for kind in old)
 
 
 def _key(name: str) -> str:

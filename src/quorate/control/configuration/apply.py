@@ -36,6 +36,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.history.changes import FieldChange, JsonObject, ObjectChange
+from quorate.model.old_names import current_property_name
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import unchanged_guard
 from quorate.model.resources.names import full_name
@@ -198,4 +199,5 @@ def _shorten_diff(change: ObjectChange, after: JsonObject) -> ObjectChange:
     if change.action == "changed":
         return change
     shown = after.keys() - {"id", "name", "since_s"}
+    shown |= {current_property_name(change.kind.replace("_", " "), name) for name in shown}
     return replace(change, fields=tuple(one for one in change.fields if one.field.partition(".")[0] in shown))

@@ -5,7 +5,7 @@ The commands only record the desired state. The cluster then starts or stops the
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from quorate.control.execution.change import (
@@ -38,6 +38,7 @@ from quorate.control.groups.requirements import (
     resource_start_problems,
 )
 from quorate.control.groups.writes import change_group_intent
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.failover.failed_check import blocking_failed_check
 from quorate.core.failover.replica_reports import replica_reports
 from quorate.core.fencing.required_proof import fencing_shortfall, unfenced_primaries
@@ -60,7 +61,7 @@ from quorate.model.records import Guard, Put, unchanged_guard
 from quorate.model.resources.clones import instance_id, strip_instance_suffix
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import DataLossApproval
-from quorate.model.resources.workload import GroupMoveRequest, GroupSpec, Reason, should_group_be_online
+from quorate.model.resources.workload import GroupMoveRequest, GroupSetSpec, GroupSpec, Reason, should_group_be_online
 from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.groups import NewGroup
@@ -191,14 +192,23 @@ def delete_group(
             deleted_keys.append(keys.group_status_key(node, group))
             guards.append(unchanged_guard(keys.group_status_key(node, group), status))
     saved = (write for resource in members.values() for write in resource_data_deletions(view, resource))
-    smaller_sets = []
-    for key, known_set in ((keys.SPEC_GROUP_SET + own, known) for own, known in view.sets.items()):
-        if spec.id in (groups := known_set.record.groups):
-            guards.append(unchanged_guard(key, known_set))
-            smaller_sets.append(put(key, replace(known_set.record, groups=tuple(g for g in groups if g != spec.id))))
-    writes = (*(delete(key) for key in deleted_keys), *saved, *smaller_sets)
+    referrers = []
+    for key, other in _groups_and_sets(view):
+        # A missing group counts as ready, so each list of alternatives that names it is always satisfied.
+        kept = replace(other.record, depends_on=tuple(part for part in other.record.depends_on if spec.id not in part))
+        if isinstance(kept, GroupSetSpec):
+            kept = replace(kept, groups=tuple(group for group in kept.groups if group != spec.id))
+        if kept != other.record:
+            guards.append(unchanged_guard(key, other))
+            referrers.append(put(key, kept))
+    writes = (*(delete(key) for key in deleted_keys), *saved, *referrers)
     change = Transaction(tuple(guards), writes, ChangeResult(id=spec.id, name=spec.name))
     return with_audit(change, change_context, "delete", "group")
+
+
+def _groups_and_sets(view: ClusterView) -> Iterator[tuple[str, Versioned[Any]]]:
+    yield from ((keys.SPEC_GROUP + own, known) for own, known in view.stored_groups.items())
+    yield from ((keys.SPEC_GROUP_SET + own, known) for own, known in view.sets.items())
 
 
 def start_group(

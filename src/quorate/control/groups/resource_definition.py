@@ -6,6 +6,7 @@ concurrent change cannot invalidate a check before the commit.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from ipaddress import ip_address
 from typing import Final
@@ -239,6 +240,9 @@ def change_resource(
         removed = {name: None for name, value in request.properties.items() if value is None and name in spec.secrets}
         secrets = {**removed, **secret_values(manifest, request.properties)}
         given = {name: value for name, value in request.properties.items() if name not in removed}
+        given_keys = Counter(manifest.key_of(name) for name, value in given.items() if value is not None)
+        twice = (key for key, count in given_keys.items() if count > 1)
+        problems += [error("property_given_twice", where=f"properties.{key}", property=key) for key in twice]
         properties = merged_properties(manifest, with_node_names(view, spec.properties), given)
         kept = {name for name in spec.secrets if secrets.get(name, "") is not None}
         problems += check_properties(manifest, properties, encrypted=kept, common=_COMMON_NAMES)

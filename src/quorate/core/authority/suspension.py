@@ -46,7 +46,7 @@ class Suspension:
         return Suspension(since, groups, not limits, now + FREEZE_TIMEOUT_S) if groups or not limits else None
 
     def deadline(self, limits: SuspendLimitsByGroup) -> float:
-        """Return when the next time limit expires: for completing the freeze, or for remaining suspended."""
+        """Return when the next timeout expires: for completing the freeze, or for remaining suspended."""
         first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_NODE_LEASE_GRACE_S)
         return first if self.settle_by is None else min(first, self.settle_by)
 

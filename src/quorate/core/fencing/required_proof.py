@@ -81,7 +81,7 @@ def fencing_shortfall(view: ClusterView, group: str) -> FencingShortfall | None:
 
 
 def unfenced_primaries(view: ClusterView, group: str) -> tuple[FencingShortfall, ...]:
-    """Return the lost former primaries of the group that must be fenced before data loss can be accepted.
+    """Return the lost previous primaries of the group that must be fenced before data loss can be accepted.
 
     An expired lease is not enough: a paused primary without standbys could resume and acknowledge more changes.
     """

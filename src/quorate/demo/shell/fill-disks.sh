@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Write a database and an empty folder to the disks, as an administrator does once on one machine.
+# Write a database and an empty directory to the disks, as an administrator does once on one machine.
 install -d /srv/orders /srv/files
 mount @ORDERS@ /srv/orders
 cp -a @DATA@ /srv/orders/data

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Create a database, and print the folder with the newest programs of PostgreSQL.
+# Create a database, and print the directory with the newest programs of PostgreSQL.
 cd / || exit
 # shellcheck disable=SC2012 # the names are versions
 binaries=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)

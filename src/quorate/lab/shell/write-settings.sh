@@ -1,4 +1,4 @@
 # shellcheck shell=sh
 # Writes the settings of a node.
-# Arguments: FOLDER TEXT
+# Arguments: DIRECTORY TEXT
 mkdir -p "$1" && cd "$1" && printf "%s\n" "$2" >node.toml && sync node.toml .

@@ -174,7 +174,7 @@ PROBLEMS: Final[Messages] = {
     "secret_missing": Message(
         "{secret} has no value",
         cause="The history contains no secret values, and a backup contains them only if it was created with a "
-        "pass phrase. So a restored or reverted object can lack its secret values.",
+        "passphrase. So a restored or reverted object can lack its secret values.",
         remedy="set the missing value: {command}",
     ),
     "secret_not_copied": Message(

@@ -234,15 +234,15 @@ PROBLEMS: Final[Messages] = {
         remedy="name the nodes that replace the possible owners: --map-node OLD=NEW",
     ),
     "passphrase_unusable": Message(
-        "the pass phrase cannot be used: {problem}",
-        cause="Quorate derives the key for the secrets from the pass phrase and from data in the archive. These "
+        "the passphrase cannot be used: {problem}",
+        cause="Quorate derives the key for the secrets from the passphrase and from data in the archive. These "
         "data in the archive are damaged.",
         remedy="use another backup, or restore it without its secrets",
     ),
     "passphrase_wrong": Message(
-        "{secret} cannot be decrypted with this pass phrase: {problem}",
-        cause="The backup was created with another pass phrase, or it is damaged.",
-        remedy="give the pass phrase of the backup. Without a pass phrase, the secrets are not restored",
+        "{secret} cannot be decrypted with this passphrase: {problem}",
+        cause="The backup was created with another passphrase, or it is damaged.",
+        remedy="give the passphrase of the backup. Without a passphrase, the secrets are not restored",
     ),
     "resource_type_form": Message(
         "{type} is not a valid resource type",
@@ -267,7 +267,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "secret_kept": Message(
         "{secret} keeps its current value",
-        cause="The value in the backup was not read, because the pass phrase is missing, or the backup has no secrets.",
+        cause="The value in the backup was not read, because the passphrase is missing, or the backup has no secrets.",
         remedy="if the backup has another value, set that value again: {command}",
     ),
     "secret_not_kept": Message(

@@ -323,7 +323,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "site_certificate_unusable": Message(
         "the certificate and the private key do not belong together, or cannot be read",
-        cause="Both must be in the form PEM, and the private key must not have a pass phrase. The first certificate in "
+        cause="Both must be in the form PEM, and the private key must not have a passphrase. The first certificate in "
         "the file must be that of the cluster.",
         remedy="give the files that belong together",
     ),

@@ -55,7 +55,7 @@ PROBLEMS: Final[Messages] = {
         remedy="correct the value; `quorate config export` shows the form of every section",
     ),
     "managed_by_other": Message(
-        "{kind} {name} belongs to the configuration file with the mark {label}",
+        "{kind} {name} belongs to the configuration file with the label {label}",
         cause="Each object can be in one configuration file only. Otherwise the files would undo each other's changes.",
         remedy="if this is the file with the label {label}, begin it with the line managed_by: {label}. "
         "Otherwise delete "

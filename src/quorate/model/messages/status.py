@@ -75,7 +75,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "fence_secret_missing": Message(
         "fence device {device} cannot power off any node: it has no value for {parameters}",
-        cause="Secret values are missing after a restore from a backup without a pass phrase.",
+        cause="Secret values are missing after a restore from a backup without a passphrase.",
         remedy="set the missing values again: quorate fence set {device!q} {options}",
     ),
     "forecast_incomplete": Message(

@@ -1,7 +1,7 @@
 """Add and remove etcd's voting members, as `core.quorum.votes` decides (design §3).
 
 Only the coordinator (the cluster's elected leader node) changes the voters, one at a time. A compare-and-swap keeps a
-former coordinator from recording a change. Every request to etcd is safe to retry.
+previous coordinator from recording a change. Every request to etcd is safe to retry.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 `core.housekeeping.backup_schedule` decides when a backup is due, and `control.backup` decides what it contains.
 
 The task writes the backup file first, and then records the result in etcd. So a recorded backup is always complete. A
-compare-and-swap keeps a former coordinator from overwriting the result.
+compare-and-swap keeps a previous coordinator from overwriting the result.
 
 If etcd is full, the task keeps the result in memory and retries the write. Otherwise it would take a new backup at
 every check, and the retention limit would delete all older backups.

@@ -179,7 +179,7 @@ class LocalAlertTask:
         """Load the alert receivers into memory from this node's on-disk snapshot of etcd."""
         snapshot, found = read_store_snapshot(self._paths.store_snapshot), list[AlertReceiver]()
         if snapshot is None or snapshot.manifest.cluster_id != self._context.identity.cluster_id:
-            log.warning("alert", detail="nobody is told: this node has no usable snapshot of the cluster database")
+            log.warning("alert", detail="no alert is sent: this node has no usable snapshot of the cluster database")
         else:
             for entry in (entry for entry in snapshot.entries if entry.key.startswith(keys.SPEC_ALERT_RECEIVER)):
                 with contextlib.suppress(CorruptData):

@@ -51,7 +51,7 @@ class ProgramSocket:
         if self._listener is None:
             listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
             try:
-                self._path.unlink(missing_ok=True)  # left over from a former resource host
+                self._path.unlink(missing_ok=True)  # left over from a previous resource host
                 listener.bind(str(self._path))
                 self._path.chmod(0o600)
                 listener.listen(LISTEN_BACKLOG)

@@ -116,7 +116,7 @@ def _print_secrets(manifest: BackupManifest) -> None:
     if manifest.missing_secrets:
         echo(f"secrets that are not in the backup: {', '.join(manifest.missing_secrets)}")
     elif manifest.passphrase is not None:
-        echo("to restore the secrets of this backup, you need its pass phrase")
+        echo("to restore the secrets of this backup, you need its passphrase")
 
 
 def read_valid_backup(path: Path) -> tuple[Backup, bytes]:

@@ -163,7 +163,8 @@ def diff(session: Session, file: str) -> None:
         for problem in found.problems:
             print_problem(problem)
         echo(f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences")
-    sys.exit(ExitStatus.DIFFERENT if found.objects or found.problems else ExitStatus.OK)
+    is_different = found.objects or any(problem.code != "name_deprecated" for problem in found.problems)
+    sys.exit(ExitStatus.DIFFERENT if is_different else ExitStatus.OK)
 
 
 def _read_secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]]]:

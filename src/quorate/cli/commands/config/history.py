@@ -94,7 +94,7 @@ def show(session: Session, change: str) -> None:
         sections.append(_moved_groups(found))
     elif not found.values_kept:
         sections.append(
-            Section(sentences=("this change has no former values, because it did not change the configuration",))
+            Section(sentences=("this change has no previous values, because it did not change the configuration",))
         )
     print_page(Page(tuple(sections)))
 

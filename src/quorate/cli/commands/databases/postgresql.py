@@ -142,7 +142,7 @@ def _print_recovery_target(target: RestoreTarget, plan: DatabaseJobStatus, archi
     elif target.time_s:
         echo(f"The restore ends at {_time_text(target.time_s)}.")
     elif plan.is_previous_database:
-        echo(f"The restore ends with the archive of the former database, of PostgreSQL {plan.backups[0].version}.")
+        echo(f"The restore ends with the archive of the previous database, of PostgreSQL {plan.backups[0].version}.")
     elif archived_s and target.is_newest:
         echo(f"The restore has all commits up to {_time_text(archived_s)}. Later ones can be missing.")
     else:

@@ -43,6 +43,8 @@ def events(session: Session, follow: bool, limit: int | None, after: str) -> Non
     """
     if after:
         refuse_options("with --after", "limit")
+        if not after.rpartition("-")[2].isdigit():
+            raise click.BadParameter("it is not the ID of an event; --json shows the IDs", param_hint="--after")
     with contextlib.closing(session.cluster.watch(reconnects=follow)) as stream:
         newest = next((one.id for one in stream), "")  # a new stream begins with its position: RUN-NUMBER
     if newest and not after:

@@ -55,7 +55,8 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
     try:
         found = _read(session, cursors, limit)
     except Refused as refused:
-        if refused.problems[0].code != "name_of_a_group":
+        # A name without a slash is usually a service, so the error for an unknown group suggests better names.
+        if refused.problems[0].code not in {"name_of_a_group", "name_unknown"} or "/" in name:
             raise
         cursors = {one.full_name: "" for one in session.fetch(GroupView, "groups", name).resources}
         found = _read(session, cursors, limit)

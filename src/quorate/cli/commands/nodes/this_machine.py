@@ -209,7 +209,7 @@ def state(session: Session) -> None:
     if found.number:
         echo(f"node {found.number}, {found.node}, of cluster {found.cluster}")
     for directory in found.archived_states:
-        echo(f"kept from a former membership: {directory}")
+        echo(f"kept from a previous membership: {directory}")
     for problem in found.problems:
         print_problem(problem)
 
@@ -233,6 +233,8 @@ def cleanup(session: Session, yes: bool) -> None:
     warnings = blocked_unit_warnings(FilePaths.from_environment())
     if session.as_json:
         return session.print_json({"changed": kept is not None, "kept": str(kept or ""), "warnings": warnings})
-    echo(f"this machine no longer belongs to a cluster; its former files are in {kept}" if kept else "no change needed")
+    echo(
+        f"this machine no longer belongs to a cluster; its previous files are in {kept}" if kept else "no change needed"
+    )
     for problem in warnings:
         print_problem(problem)

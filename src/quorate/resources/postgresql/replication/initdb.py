@@ -16,13 +16,13 @@ WAL_SEGMENT_SIZE_MIB: Final = "4"
 """The WAL segment size. A promotion copies the newest segment, which takes 0.1 s at the default 16 MiB."""
 
 
-async def create_database(context: Context, folders: DirectoryManager, server: Server) -> None:
+async def create_database(context: Context, manager: DirectoryManager, server: Server) -> None:
     """Run initdb in a data directory that has no database. May raise CannotComeOnlineHere or ResourceFailed."""
     settings = server.settings
-    if settings.take_over and not await folders.has_database(settings):
+    if settings.take_over and not await manager.has_database(settings):
         raise no_data_error(settings.data_directory)
-    was_interrupted = not (await folders.inspect(settings)).is_complete
-    directories = await folders.mark_incomplete(settings)
+    was_interrupted = not (await manager.inspect(settings)).is_complete
+    directories = await manager.mark_incomplete(settings)
     if was_interrupted:
         await server.run(*shell_command(CLEAR_DIRECTORIES_SCRIPT, *directories))
     usual = ("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--wal-segsize", WAL_SEGMENT_SIZE_MIB)
@@ -33,4 +33,4 @@ async def create_database(context: Context, folders: DirectoryManager, server: S
     await server.kill()
     if result.exit_code != 0:
         raise ResourceFailed(f"the database was not created: {result.text}")
-    await folders.mark_complete(settings)
+    await manager.mark_complete(settings)

@@ -49,7 +49,7 @@ class FullDiskPolicy:
         self.stop_withholding()
 
     async def withholds_position(self) -> bool:
-        """Return True if this former primary has a full disk, and hides its WAL position to avoid promotion."""
+        """Return True if this previous primary has a full disk, and hides its WAL position to avoid promotion."""
         return self._step in {"has_failed", "has_refused"} and await self._is_full()
 
     def stop_withholding(self) -> None:

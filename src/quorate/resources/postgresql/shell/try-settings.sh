@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Lets a server in a scratch folder read the texts in SETTINGS, ACCESS and IDENT.
+# Lets a server in a scratch directory read the texts in SETTINGS, ACCESS and IDENT.
 # Arguments: SERVER DATA OPTION...
 server=$1 data=$2; shift 2
 trial=$(mktemp -d) && cd "$trial" || exit

@@ -1,4 +1,4 @@
 # shellcheck shell=sh
-# Succeeds if the folder exists, and this user cannot write to it.
-# Arguments: FOLDER
+# Succeeds if the directory exists, and this user cannot write to it.
+# Arguments: DIRECTORY
 [ -e "$1" ] && [ ! -w "$1" ]

@@ -1,4 +1,4 @@
 # shellcheck shell=sh
-# Deletes everything in the folders.
-# Arguments: FOLDER...
+# Deletes everything in the directories.
+# Arguments: DIRECTORY...
 for folder; do [ ! -e "$folder" ] || find "$folder/" -mindepth 1 -delete || exit; done

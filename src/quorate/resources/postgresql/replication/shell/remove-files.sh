@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Removes files from a data folder that no server has locked.
+# Removes files from a data directory that no server has locked.
 # Arguments: DATA FILE...
 data=$1; shift
 [ ! -e "$data/postmaster.pid" ] || { echo "another server has locked $data"; exit 1; }

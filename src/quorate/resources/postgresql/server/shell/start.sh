@@ -8,7 +8,7 @@ if [ -L "$usual" ] || [ ! -e "$usual" ]; then ln -sfn "$own/@SOCKET_FOLDER@/$soc
 cd "$data" || exit
 rm -f "$own"/@SOCKET_FOLDER@/.s.PGSQL.*.lock # it has a process id, too
 if [ "$standby" ]; then touch standby.signal @STANDBY_MARK@; fi
-# Settings of ALTER SYSTEM replace those of the configuration files, also a former primary.
+# Settings of ALTER SYSTEM replace those of the configuration files, also a previous primary.
 auto=postgresql.auto.conf # sed does not sync, so a power loss could leave an empty file
 sed -E "$decided" $auto | cmp -s - $auto ||
   { cp -p $auto $auto.tmp && sed -E -i "$decided" $auto.tmp && sync $auto.tmp && mv $auto.tmp $auto; }
