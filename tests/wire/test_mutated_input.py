@@ -159,7 +159,7 @@ BEAT: Final = Heartbeat(
 CLAIM: Final = claim_block.encode(StorageClaim("c", 1, "s", 3, RaftPosition(1, 2)), yielded=False)
 TREE: Final = FileTree(entries=())
 HELD: Final = handles.Register(1, "h", "r", handles.ProcessHandle(1, 2))
-ORDER: Final = quorum_channel.StorageOrder(
+ORDER: Final = quorum_channel.StorageDesiredState(
     mode="hold", kind="directory", path="/q", cluster="c", node=1, profile="fast", member="a1", may_create=False,
     known=True, argv=("etcd",),
 )  # fmt: skip
@@ -203,7 +203,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         (channel.ChannelProtocolError,),
     ),
     "order to the quorum keeper": Parser(
-        lambda data: decode(data, quorum_channel.StorageOrder), (quorum_channel.encode(ORDER),), (CorruptData,)
+        lambda data: decode(data, quorum_channel.StorageDesiredState), (quorum_channel.encode(ORDER),), (CorruptData,)
     ),
     "holding": Parser(
         handles.decode,

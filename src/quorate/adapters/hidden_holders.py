@@ -71,8 +71,8 @@ def list_suspected_holders(source: str, number: int) -> list[str]:
 def kill_unprivileged_holders(source: str, number: int) -> list[str]:
     """Kill non-root processes that keep a file system busy without an open file. Return their descriptions.
 
-    Kill those that have memory-mapped one of its files. As a last resort, kill regular users' processes that have any
-    unread file descriptor in a Unix socket. System services are exempt, because anybody can send them a descriptor.
+    First kill those that have mapped one of its files. If none has, kill those with a file descriptor in flight
+    (SCM_RIGHTS), which may be of this file system. That step spares system users, to whom anybody can send one.
     """
     found, named = _suspects(source, number), list[str]()
     chosen = REASON_FD_IN_SOCKET if set(found.values()) == {REASON_FD_IN_SOCKET} else REASON_FILE_MAPPED

@@ -1,8 +1,8 @@
 """The protocol between the daemon and the storage process, which runs an etcd member on shared storage.
 
-Messages are JSON lines. The storage process listens, and the daemon connects. Each `StorageOrder` is the complete
-desired state, and stays in force until the next order, even if the daemon exits. The storage process reports its status
-on each new connection and on every change.
+Messages are JSON lines. The storage process listens, and the daemon connects. Each `StorageDesiredState` is the
+complete desired state, and stays in force until the next one, even if the daemon exits. The storage process reports its
+status on each new connection and on every change.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ DATA_DIRECTORY_PLACEHOLDER: Final = "{data}"
 """Placeholder in a command line for the etcd member's data directory, which only the storage process knows."""
 
 
-class StorageOrder(Value, frozen=True, kw_only=True, omit_defaults=False):
+class StorageDesiredState(Value, frozen=True, kw_only=True, omit_defaults=False):
     """The desired state of the shared quorum storage and of the etcd member on it, as sent by the daemon."""
 
     mode: Literal["hold", "stay", "release"]
@@ -49,7 +49,7 @@ class StorageProcessStatus(Value, frozen=True, kw_only=True, omit_defaults=False
     controls_storage: bool = False
     runs: bool = False
     authorities: str = ""
-    """The CA digest (`StorageOrder.authorities`) with which the member was last started."""
+    """The CA digest (`StorageDesiredState.authorities`) with which the member was last started."""
     lacks_data: bool = False
     reached: bool = False
     """True if the quorum storage responded to the last read."""
@@ -74,6 +74,6 @@ class StorageStatusUpdate(TypedDict, total=False):
     remedy: str
 
 
-def encode(message: StorageOrder | StorageProcessStatus) -> bytes:
+def encode(message: StorageDesiredState | StorageProcessStatus) -> bytes:
     """Return a message as one line of JSON, which `model.base.decode` reads."""
     return as_json(message) + b"\n"

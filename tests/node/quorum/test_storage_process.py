@@ -19,11 +19,11 @@ from quorate.node.quorum.quorum_resource import QuorumStorageConnection
 from quorate.node.quorum.storage_process import QuorumStorageProcess, StorageState
 from quorate.ports.quorum_storage import RaftPosition
 from quorate.runtime.threads import in_thread
-from quorate.wire.quorum_channel import StorageOrder, StorageProcessStatus
+from quorate.wire.quorum_channel import StorageDesiredState, StorageProcessStatus
 
 
-def order(directory: Path, *, known: bool) -> StorageOrder:
-    return StorageOrder(
+def order(directory: Path, *, known: bool) -> StorageDesiredState:
+    return StorageDesiredState(
         mode="hold", kind="directory", path=str(directory), cluster="c", node=1, profile="wide", member="",
         may_create=False, known=known, argv=(),
     )  # fmt: skip
@@ -57,7 +57,7 @@ class Service:
 
 
 @contextlib.asynccontextmanager
-async def running(file_paths: FilePaths, first: StorageOrder) -> AsyncIterator[Service]:
+async def running(file_paths: FilePaths, first: StorageDesiredState) -> AsyncIterator[Service]:
     service = Service(file_paths)
     service.connection.send_order(first)
     tasks = [asyncio.create_task(work) for work in (QuorumStorageProcess(file_paths).run(), service.connection.run())]

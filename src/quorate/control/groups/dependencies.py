@@ -52,7 +52,7 @@ def _ids_by_name(view: ClusterView, members: Iterable[ResourceSpec]) -> dict[str
     return {name.casefold(): one.id for one in members for name in (one.name, view.full_name(one), one.id)}
 
 
-def resolve_start_order(
+def resolve_starts_after(
     view: ClusterView, names: tuple[str, ...], group: str, resource: str, problems: list[Problem]
 ) -> tuple[str, ...]:
     """Resolve the resource names in a `starts_after` list to ids.

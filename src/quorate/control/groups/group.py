@@ -66,7 +66,7 @@ from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.groups import NewGroup
 
-START_IGNORED_OBSTACLE_CODES: Final = EVACUATION_REASON_CODES | CLONE_INSTANCE_REASON_CODES | {"node_in_maintenance"}
+NON_BLOCKING_REASON_CODES: Final = EVACUATION_REASON_CODES | CLONE_INSTANCE_REASON_CODES | {"node_in_maintenance"}
 """Codes of placement obstacles that do not make `start_on_owner_problems` refuse to start a group.
 
 A node that is down or stopping loses the group anyway, `maintenance_problems` reports maintenance, and a group waits
@@ -304,7 +304,7 @@ def start_on_owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]
     if assignment is None or assignment.phase == "hold":
         return []  # a group on hold goes to the first node that can take it
     found = _owner_violation(view, spec, assignment.owner)
-    if found is None or found.code in START_IGNORED_OBSTACLE_CODES:
+    if found is None or found.code in NON_BLOCKING_REASON_CODES:
         return []
     node, reason = node_name(view, assignment.owner), format_reason(view, found)
     return [error("owner_cannot", where="group", group=spec.name, node=node, reason=reason)]

@@ -23,7 +23,7 @@ from quorate.control.groups.already_running import RunningProbeResult, already_r
 from quorate.control.groups.dependencies import (
     online_dependency_problems,
     resolve_dependency,
-    resolve_start_order,
+    resolve_starts_after,
     resource_cycle_problems,
 )
 from quorate.control.groups.durability import durability_problems, durability_setting_conflicts
@@ -166,7 +166,7 @@ def create_resource(
     after: tuple[str, ...] = ()
     if group is not None:
         expression = resolve_dependency(view, request.depends_on, group.id, change_context.id, request.name, problems)
-        after = resolve_start_order(view, request.starts_after, group.id, change_context.id, problems)
+        after = resolve_starts_after(view, request.starts_after, group.id, change_context.id, problems)
         problems += resource_cycle_problems(view, group.id, change_context.id, request.name, expression, after)
         problems += already_running_problems(view, group, owners, running_on) if running_on is not None else []
     if group is None or manifest is None or has_errors(problems):
@@ -259,7 +259,7 @@ def change_resource(
         problems += online_dependency_problems(view, spec, expression)
     after = spec.starts_after
     if request.starts_after is not None:
-        after = resolve_start_order(view, request.starts_after, spec.group, spec.id, problems)
+        after = resolve_starts_after(view, request.starts_after, spec.group, spec.id, problems)
     problems += resource_cycle_problems(view, spec.group, spec.id, spec.name, expression, after)
     owners = spec.possible_owners
     if request.possible_owners is not None:

@@ -1,6 +1,6 @@
 """Control the process that manages the quorum storage (a shared disk or directory), and report its status.
 
-The daemon sends a desired state, the `StorageOrder`, to `node.quorum.storage_process`. That state depends on the
+The daemon sends a desired state, the `StorageDesiredState`, to `node.quorum.storage_process`. That state depends on the
 cluster configuration, this node's lease, and the reachability of its peers (design §3).
 """
 
@@ -37,7 +37,7 @@ from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.tasks import start_task
 from quorate.wire import quorum_channel
 from quorate.wire import sentinel_channel as channel
-from quorate.wire.quorum_channel import DATA_DIRECTORY_PLACEHOLDER, StorageOrder, StorageProcessStatus
+from quorate.wire.quorum_channel import DATA_DIRECTORY_PLACEHOLDER, StorageDesiredState, StorageProcessStatus
 
 STORAGE_HANDOVER_TIMEOUT_S: Final = 3.0
 """Seconds to wait until another node controls the quorum storage.
@@ -63,9 +63,9 @@ class QuorumStorageConnection:
         self._path = path
         self._changed = changed
         self._writer: asyncio.StreamWriter | None = None
-        self._order: StorageOrder | None = None
+        self._order: StorageDesiredState | None = None
 
-    def send_order(self, order: StorageOrder) -> None:
+    def send_order(self, order: StorageDesiredState) -> None:
         """Send the desired state to the quorum storage process, unless it is unchanged."""
         if order != self._order:
             self._order = order
@@ -238,11 +238,11 @@ class QuorumResourceTask:
             self._running = None
         self.connection = QuorumStorageConnection(context.file_paths.quorum_socket, self._wake)
 
-    def _order(self, spec: QuorumSpec, own: NodeSpec, mode: ControlMode) -> StorageOrder:
+    def _order(self, spec: QuorumSpec, own: NodeSpec, mode: ControlMode) -> StorageDesiredState:
         assert spec.kind in {"directory", "block_device"}
         # A member that may have voted must never start with empty data: it could vote twice in the same election.
         may_create = any(f"{m.id:x}" == spec.member and m.isLearner and not m.name for m in self._context.store_members)
-        return StorageOrder(
+        return StorageDesiredState(
             mode=mode,
             kind=spec.kind,
             path=spec.path,

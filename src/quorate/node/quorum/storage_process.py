@@ -52,7 +52,7 @@ from quorate.runtime.process_setup import etcd_environment
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import BadLeasePage, LeaseReader
-from quorate.wire.quorum_channel import DATA_DIRECTORY_PLACEHOLDER, StorageOrder, StorageStatusUpdate
+from quorate.wire.quorum_channel import DATA_DIRECTORY_PLACEHOLDER, StorageDesiredState, StorageStatusUpdate
 
 POSITION_SAVE_INTERVAL_S: Final = 5.0
 """Seconds between saves of the newest log position to this node's disk.
@@ -125,7 +125,7 @@ class QuorumStorageProcess:
         self._server = QuorumStorageServer(file_paths.quorum_socket, self._wake)
         self._member = QuorumEtcdProcess(self._wake)
         self._lease: LeaseReader | None = None
-        self._order: StorageOrder | None = None
+        self._order: StorageDesiredState | None = None
         self._storage: QuorumStorage | None = None
         self._storage_control: QuorumStorageController | None = None
         self._control: QuorumStorageHandle | None = None
@@ -192,7 +192,7 @@ class QuorumStorageProcess:
             # storage.
             self._state = StorageState(path=order.path)
 
-    def _open(self, order: StorageOrder) -> None:
+    def _open(self, order: StorageDesiredState) -> None:
         timings = PROFILES[order.profile]
         # A hung renewal must time out early enough to stop the member within one lease duration.
         timeout_s = timings.lease_s - 2 * timings.heartbeat_s
@@ -281,7 +281,7 @@ class QuorumStorageProcess:
         return ClaimStatus(key, free=claim is None or seen.yielded, locked=seen.locked)
 
     async def _claim(
-        self, storage_control: QuorumStorageController, order: StorageOrder, still: StorageClaim | None
+        self, storage_control: QuorumStorageController, order: StorageDesiredState, still: StorageClaim | None
     ) -> None:
         assert self._storage is not None
         sent_at = boot_time_s()
@@ -306,7 +306,7 @@ class QuorumStorageProcess:
         if boot_time_s() >= sent_at + storage_control.timings.heartbeat_s:
             await self._renew(storage_control, order)  # a slow mount can outlast the claim
 
-    async def _renew(self, storage_control: QuorumStorageController, order: StorageOrder) -> None:
+    async def _renew(self, storage_control: QuorumStorageController, order: StorageDesiredState) -> None:
         assert self._control is not None
         sent_at = boot_time_s()
         try:
@@ -319,7 +319,7 @@ class QuorumStorageProcess:
         storage_control.on_renewed(sent_at)
         self._record_progress(self._control.claim.progress)
 
-    def _data_in_doubt(self, storage_control: QuorumStorageController, order: StorageOrder) -> bool:
+    def _data_in_doubt(self, storage_control: QuorumStorageController, order: StorageDesiredState) -> bool:
         """Return True if it is time to check that the quorum storage has the etcd member's data.
 
         No check is due while the member runs, because a check on hung storage could delay the member's stop.
@@ -328,7 +328,7 @@ class QuorumStorageProcess:
             return False
         return self._has_data is None or boot_time_s() >= self._check_data_at
 
-    async def _check_data(self, storage_control: QuorumStorageController, order: StorageOrder) -> None:
+    async def _check_data(self, storage_control: QuorumStorageController, order: StorageDesiredState) -> None:
         """Check whether the quorum storage still has the etcd member's data.
 
         A member that has lost its data can never start again, so its vote must be removed. Unreachable storage does not
@@ -380,7 +380,7 @@ class QuorumStorageProcess:
         self._update_status(lacks_data=False)
 
     async def _release_storage(
-        self, storage_control: QuorumStorageController, order: StorageOrder, reason: str
+        self, storage_control: QuorumStorageController, order: StorageDesiredState, reason: str
     ) -> None:
         assert self._control is not None
         _log(f"this node releases the quorum storage: {reason}")
@@ -396,10 +396,10 @@ class QuorumStorageProcess:
 
     # ---------------------------------------------------------------- the member
 
-    def _may_create(self, order: StorageOrder) -> bool:
+    def _may_create(self, order: StorageDesiredState) -> bool:
         return order.may_create and self._state.created != order.member
 
-    async def _start(self, storage_control: QuorumStorageController, order: StorageOrder) -> None:
+    async def _start(self, storage_control: QuorumStorageController, order: StorageDesiredState) -> None:
         assert self._control is not None
         directory = Path(self._control.data_dir) / order.member
         if not self._has_data:

@@ -10,14 +10,14 @@ from typing import Unpack
 
 from quorate.model.base import decode, replace
 from quorate.wire import quorum_channel as channel
-from quorate.wire.quorum_channel import StorageOrder, StorageProcessStatus
+from quorate.wire.quorum_channel import StorageDesiredState, StorageProcessStatus
 
 
 class QuorumStorageServer:
     """The socket server of the quorum disk's helper process. Calls `on_order` for each new desired state."""
 
     def __init__(self, path: Path, on_order: Callable[[], None]) -> None:
-        self.order: StorageOrder | None = None
+        self.order: StorageDesiredState | None = None
         self.storage_status = StorageProcessStatus()
         self._path = path
         self._on_order = on_order
@@ -58,7 +58,7 @@ class QuorumStorageServer:
         writer.write(channel.encode(self.storage_status))
         try:
             while line := await reader.readline():
-                self.order = decode(line, StorageOrder)
+                self.order = decode(line, StorageDesiredState)
                 self._on_order()
         except (OSError, ValueError):
             pass  # the daemon reconnects

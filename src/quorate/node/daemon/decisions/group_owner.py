@@ -379,7 +379,7 @@ class LocalGroupManager:
         return CommitRequest(purposes.ReportGroups(), tuple(guards), writes)
 
     def on_status_outcome(self, outcome: Outcome) -> None:
-        """Handle the result of writing group statuses, and recheck those groups for anything still unwritten."""
+        """Handle the result of writing group statuses, and mark those groups dirty: a lost write is then retried."""
         if isinstance(outcome, ResponseOutcome):
             self._status_revision = outcome.result.position.revision
         self._view.dirty |= self._status_sent
