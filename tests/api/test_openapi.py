@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
@@ -221,3 +222,7 @@ def test_every_operation_has_a_unique_name_a_tag_and_a_summary() -> None:
 def test_examples_are_inputs_that_the_api_accepts(kind: type[Value]) -> None:
     (example,) = document()["components"]["schemas"][kind.__name__]["examples"]
     assert parse_body(encode(example), kind) == REQUEST_EXAMPLES[kind]
+
+
+def test_descriptions_have_nothing_that_is_only_for_our_developers() -> None:
+    assert re.findall(r".{30}(?:[Rr]aises? [A-Z]|design §|behaviours \d|decision \d).{10}", str(document())) == []

@@ -28,7 +28,7 @@ class TypePropertyView(Value, frozen=True, kw_only=True):
     """The definition of one property of a resource type."""
 
     name: str
-    description: str
+    description: str = ""
     kind: str = "string"
     """`string`, `strings`, `integer`, `number` or `boolean`."""
     required: bool

@@ -146,7 +146,7 @@ def _run_tests(run: Run, paths: tuple[str, ...]) -> None:
             _check_source(other)
         if plan.without_nodes:
             other.tests("tests without root and etcd", WITHOUT_NODES, paths, environment={"QUORATE_TEST_RUN": "1"})
-            other.check_promises()
+            other.check_promises("promises, in the tests without root and etcd")
 
     if not plan.with_nodes:
         without_nodes(run)

@@ -171,8 +171,8 @@ class Run:
                 name, "failed", reason=f"--strict allows no skip: {self.outcomes[name].reason}"
             )
 
-    def check_promises(self) -> None:
-        self.check("promises", "find the cause, even if the test passes the next time", self._findings.read_text)
+    def check_promises(self, title: str = "promises") -> None:
+        self.check(title, "find the cause, even if the test passes the next time", self._findings.read_text)
 
     def say_totals(self) -> None:
         """Print the end of the output. Its last line begins with `N passed, N failed`."""

@@ -33,7 +33,9 @@ from quorate.schema.problems import ProblemDocument
 Json = dict[str, Any]
 
 _REFERENCES: Final = "#/components/schemas/"
-_FOR_DEVELOPERS: Final = re.compile(r"\s*\((?:behaviours|design|decision)[^)]*\)|\s*(?:See behaviours|Raises? )[^.]*\.")
+_FOR_DEVELOPERS: Final = re.compile(
+    r"\s*\((?:behaviours|design|decision)[^)]*\)|\s*(?:See behaviours|Raises? |May raise )[^.]*\."
+)
 """Matches references to internal documents, and sentences about exceptions."""
 
 
