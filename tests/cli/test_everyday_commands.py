@@ -87,3 +87,11 @@ def test_mistyped_service_and_event_id_are_refused_with_a_remedy(line: CommandLi
     line.run("add", "web", "--program", "/bin/true", "user=root", "--no-start")
     assert "did you mean web?" in line.run("logs", "wbe", status=2)
     assert "--json" in line.run("events", "--after", "zz", status=2)
+
+
+def test_diff_names_the_groups_that_no_file_has(line: CommandLine, tmp_path: Path) -> None:
+    for words in ("web", "forgotten", "theirs managed_by=other-team"):
+        line.run("group", "create", *words.split())
+    (file := tmp_path / "cluster.yaml").write_text("groups:\n  WEB: {}\n")
+    assert "not in the file, and apply leaves them alone: group forgotten\n" in line.run("diff", "-f", str(file))
+    assert json.loads(line.run("diff", "-f", str(file), "--json"))["unmanaged_groups"] == ["forgotten"]

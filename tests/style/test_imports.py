@@ -170,7 +170,7 @@ def test_wheel_has_the_scripts_and_nothing_from_outside_the_package() -> None:
     """The environment of developers also has tests/helpers on its path, so no other test would notice such a file."""
     root = Path(__file__).parents[2]
     files = [Path(file.path) for file in WheelBuilder(str(root)).recurse_included_files()]
-    assert {root / "src/quorate/start.py", *root.glob("src/**/*.sh")} <= set(files)
+    assert {root / "src/quorate/start.py", root / "src/quorate/py.typed", *root.glob("src/**/*.sh")} <= set(files)
     assert [file for file in files if not file.is_relative_to(root / "src/quorate")] == []
 
 

@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.model.problems import Problem
+from quorate.runtime.overriding import override
 
 UNKNOWN_SERVER_KEY_MESSAGE = "the context does not know the key of the machine that responds"
 
@@ -28,6 +29,10 @@ class CallFailed(Exception):
     def __init__(self, problems: Iterable[Problem]) -> None:
         self.problems = tuple(problems)
         super().__init__("; ".join(problem.what for problem in self.problems))
+
+    @override
+    def __reduce__(self) -> tuple[object, ...]:
+        return type(self), (self.problems,)
 
 
 class Unavailable(CallFailed):

@@ -15,6 +15,7 @@ from typing import Final, TypeVar
 from quorate.model.base import Value
 from quorate.model.old_names import current_property_name
 from quorate.model.text.formatting import pluralize
+from quorate.runtime.overriding import override
 
 T = TypeVar("T")
 
@@ -132,6 +133,10 @@ class Refused(Exception):
     def __init__(self, problems: Iterable[Problem]) -> None:
         self.problems = tuple(problems)
         super().__init__("; ".join(problem.what for problem in self.problems) or "refused")
+
+    @override
+    def __reduce__(self) -> tuple[object, ...]:
+        return type(self), (self.problems,)
 
 
 def deprecation_warnings(owner: str, keys: Iterable[str], where: str = "properties") -> tuple[Problem, ...]:

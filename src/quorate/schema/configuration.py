@@ -125,3 +125,6 @@ class ConfigurationDifference(Value, frozen=True, kw_only=True):
     """What `quorate apply` would change."""
     problems: tuple[Problem, ...] = ()
     """Why `quorate apply` would be refused now."""
+    unmanaged_groups: tuple[str, ...] = ()
+    """If the file has no `managed_by` label: the groups without a label that it lacks. `quorate apply` leaves them
+    alone."""

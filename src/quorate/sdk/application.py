@@ -29,12 +29,21 @@ class ClusterRefused(Exception):
         self.status = status
         self.code = code
 
+    def __reduce__(self) -> tuple[object, ...]:  # type: ignore[explicit-override]
+        return type(self), (self.status, self.code, str(self))
+
 
 class Cluster:
     """A client for the cluster API of one resource. Instances are thread-safe."""
 
     def __init__(self, path: str = "") -> None:
-        self._path = path or os.environ["QUORATE_SOCKET"]
+        """Use the socket at `path`, or in QUORATE_SOCKET. Raise KeyError if the cluster did not start this program."""
+        self._path = path or os.environ.get("QUORATE_SOCKET", "")
+        if not self._path:
+            raise KeyError(
+                "QUORATE_SOCKET is not set, so the cluster did not start this program. "
+                "Run it as a resource: quorate add NAME --program COMMAND"
+            )
 
     def state(self) -> dict[str, Any]:
         """Return the names of the cluster, node, group and resource, the properties of the resource, and so on."""

@@ -30,6 +30,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.names import full_name
+from quorate.model.resources.workload import CORE_GROUP_ID
 from quorate.ports.worker import pass_by_reference
 from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse
@@ -70,7 +71,14 @@ async def compare_configuration_file(call: ApiCall[ConfigurationRequest]) -> Con
         raise Refused(_with_line_numbers(content, content.problems))
     objects, problems = compare_configuration(call.context.view, wanted, call.step_context())
     shown = truncate_problems(_with_line_numbers(content, (*content.warnings, *problems)))
-    return ConfigurationDifference(as_of=cache_freshness(call.context), objects=objects, problems=shown)
+    listed, groups = set(map(str.casefold, wanted.groups)), call.context.view.stored_groups.values()
+    others = sorted(one.record.name for one in groups if not one.record.managed_by and one.record.id != CORE_GROUP_ID)
+    return ConfigurationDifference(
+        as_of=cache_freshness(call.context),
+        objects=objects,
+        problems=shown,
+        unmanaged_groups=tuple(name for name in others if name.casefold() not in listed and not wanted.managed_by),
+    )
 
 
 async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> ChangeResponse:

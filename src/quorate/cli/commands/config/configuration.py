@@ -162,6 +162,8 @@ def diff(session: Session, file: str) -> None:
         _print_changes(found.objects)
         for problem in found.problems:
             print_problem(problem)
+        if found.unmanaged_groups:
+            echo(f"not in the file, and apply leaves them alone: group {', '.join(found.unmanaged_groups)}")
         echo(f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences")
     is_different = found.objects or any(problem.code != "name_deprecated" for problem in found.problems)
     sys.exit(ExitStatus.DIFFERENT if is_different else ExitStatus.OK)
