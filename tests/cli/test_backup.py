@@ -94,7 +94,7 @@ def test_secrets_are_in_a_backup_and_restored_if_a_passphrase_is_given(line: Com
     line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2", "--secret-file", f"pin={pin}")
     assert "not in the backup: pin of fence device pdu" in line.run("cluster", "backup", "--to", path)
     line.run("cluster", "backup", "--to", path, "--passphrase-file", str(word))
-    assert "need its pass phrase" in line.run("cluster", "backup", "--check", path)
+    assert "need its passphrase" in line.run("cluster", "backup", "--check", path)
     line.run("fence", "delete", "pdu")
     line.run("cluster", "restore", path, "--yes", "--passphrase-file", str(word))
     assert "(set)" in line.run("fence", "list", "pdu")

@@ -109,7 +109,9 @@ def running_servers(directory: Path) -> Iterator[ObjectServers]:
         azure = int(_wait(azurite, directory / "azurite.out", r"listens on http://127\.0\.0\.1:(\d+)"))
         _ask_azure(azure, "PUT", {"restype": "container"}).raise_for_status()
         ports = json.loads(_wait(s3, directory / "s3.out", r"(\{.*\})\n"))
-        httpx2.put(f"http://127.0.0.1:{ports['honest']}/{BUCKET}").raise_for_status()
+        httpx2.put(
+            f"http://127.0.0.1:{ports['honest']}/{BUCKET}", timeout=120
+        ).raise_for_status()  # the first request is slow
         yield ObjectServers(ports, azure)
 
 

@@ -40,6 +40,7 @@ from quorate.model.old_names import current_property_name
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import unchanged_guard
 from quorate.model.resources.names import full_name
+from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.changes import PropertyChange
 from quorate.schema.configuration import Configuration
 
@@ -199,5 +200,5 @@ def _shorten_diff(change: ObjectChange, after: JsonObject) -> ObjectChange:
     if change.action == "changed":
         return change
     shown = after.keys() - {"id", "name", "since_s"}
-    shown |= {current_property_name(change.kind.replace("_", " "), name) for name in shown}
+    shown |= {current_property_name(humanize_identifier(change.kind), name) for name in shown}
     return replace(change, fields=tuple(one for one in change.fields if one.field.partition(".")[0] in shown))

@@ -10,6 +10,7 @@ import click
 from quorate.cli.session import Session, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_json
 from quorate.model.base import to_builtins_with_defaults
+from quorate.model.problems import Refused, error
 from quorate.output.views import event_lines
 
 DEFAULT_EVENT_COUNT: Final = 30
@@ -44,7 +45,8 @@ def events(session: Session, follow: bool, limit: int | None, after: str) -> Non
     if after:
         refuse_options("with --after", "limit")
         if not after.rpartition("-")[2].isdigit():
-            raise click.BadParameter("it is not the ID of an event; --json shows the IDs", param_hint="--after")
+            problem = "this is not the ID of an event; --json shows the IDs"
+            raise Refused([error("value_form", parameter="--after", problem=problem, command="quorate events")])
     with contextlib.closing(session.cluster.watch(reconnects=follow)) as stream:
         newest = next((one.id for one in stream), "")  # a new stream begins with its position: RUN-NUMBER
     if newest and not after:
