@@ -112,13 +112,20 @@ def until_replicated(lab: Lab) -> None:
     until("all replicas count", lambda: is_whole("db") and is_whole("cache"), TIMEOUT_S)
 
 
+def until_verified(lab: Lab) -> None:
+    until("a verification", lambda: "ago, verified" in execute(lab, 1, "quorate group show db"), TIMEOUT_S)
+
+
 def sql(lab: Lab, statement: str) -> str:
     return execute(lab, 1, f'timeout 60 psql -U postgres -XAtq -h {TEST_VIRTUAL_IP} -c "{statement}"').strip()
 
 
-def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(tmp_path: Path, newer: Path) -> None:
+@pytest.mark.parametrize("release", RELEASES)
+def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(
+    release: str, tmp_path: Path, newer: Path
+) -> None:
     """The standby of the agent shares its resource host with a program, so this host outlives the upgrade."""
-    with cluster_of(package_of("1.1.0", tmp_path)) as lab:
+    with cluster_of(package_of(release, tmp_path)) as lab:
         for number in (1, 2, 3):
             execute(lab, number, f"{REDIS_FOR_AGENT} install -d -o postgres {SHARED_MOUNT_POINT}/backups")
         for words in (
@@ -161,10 +168,12 @@ def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(tmp_pat
                 assert execute(lab, 3, "pidof redis-server") == redis
             sql(lab, f"INSERT INTO written VALUES ({number})")
         execute(lab, 1, "quorate cluster upgrade-level && quorate resource set db/server verify_schedule=@yearly")
+        if release != "1.0.0":  # its resource host begins at once, and a restart would delay the next attempt by hours
+            until_verified(lab)
         for number in (1, 3):
             execute(lab, 2, f"quorate node restart node{number} --wait")
             until_replicated(lab)
-        until("a verification", lambda: "ago, verified" in execute(lab, 1, "quorate group show db"), TIMEOUT_S)
+        until_verified(lab)
         assert "database_backup_problem" not in execute(lab, 1, "quorate status --json")
         execute(lab, 1, f"quorate postgresql restore db --yes --backup {first}")
         assert sql(lab, "SELECT count(*) FROM written") == "4"
