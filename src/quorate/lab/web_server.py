@@ -8,6 +8,9 @@ import os
 import socket
 import sys
 
+REQUEST_TIMEOUT_S = 0.5
+"""A network outage can lose a client's request and its reset. All other clients wait behind that connection."""
+
 
 def serve(address: str, port: int, node: str = "") -> None:
     """Serve HTTP requests one at a time. The response body is `node`, or the host name if `node` is empty.
@@ -25,10 +28,11 @@ def serve(address: str, port: int, node: str = "") -> None:
     while True:
         connection, _ = listener.accept()
         try:
+            connection.settimeout(REQUEST_TIMEOUT_S)
             connection.recv(4096)
             connection.sendall(head + body)
         except OSError:
-            pass  # this client has disconnected; continue with the next one
+            pass  # this client has disconnected or timed out; continue with the next one
         finally:
             connection.close()
 
