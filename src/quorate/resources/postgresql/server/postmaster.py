@@ -61,6 +61,7 @@ START_SCRIPT: Final = read_script(
     STANDBY_MARK=STANDBY_MARKER,
 )
 STOP_SCRIPT: Final = read_script(__file__, "stop")
+EXIT_GRACE_S: Final = 2.0
 KILL_PREAUTH_BACKENDS_SCRIPT: Final = read_script(__file__, "end-silent-clients")
 PREAUTH_BACKEND_GRACE_S: Final = 0.5
 KILL_ARCHIVER_SCRIPT: Final = read_script(__file__, "end-archiver")
@@ -365,6 +366,10 @@ class Server:
         except (HoldRefused, ResourceFailed) as problem:
             refusal = str(problem)
         if refusal:
+            # A smart shutdown that waited only for our sessions has just ended, and has removed the lock file.
+            with contextlib.suppress(TimeoutError):
+                await await_with_timeout(EXIT_GRACE_S, self._ended.wait())
+        if refusal and not self._ended.is_set():
             self._context.log(f"the main process of PostgreSQL cannot be reached: {refusal}", level="warning")
             await self.kill()
             return False
