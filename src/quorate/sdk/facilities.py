@@ -288,7 +288,7 @@ class Addresses(Protocol):
         ...
 
     def announce(self, address: ServiceAddress) -> None:
-        """Send gratuitous ARP or NDP announcements for a virtual IP, now and then once a minute. Return immediately."""
+        """Send gratuitous ARP or NDP announcements for a virtual IP at once, and then every minute. Do not block."""
         ...
 
     async def remove(self, address: ServiceAddress) -> None:
