@@ -36,18 +36,20 @@ class Severity(enum.Enum):
 
 
 class Problem(Value, frozen=True, kw_only=True):
-    """An error or warning about a request.
-
-    `what` describes the problem, and `remedy` says what to do. `where` is the dotted path of the invalid value, or
-    empty for the whole request. `override`, if set, names an option that turns the error into a warning.
-    """
+    """An error or warning about a request, or about the state of the cluster."""
 
     code: str
+    """The stable identifier of the problem, such as `name_ambiguous`. New versions add codes."""
     severity: Severity
+    """An error stops a request. A warning is only shown."""
     what: str
+    """The problem, as a sentence. Its wording can change between versions."""
     where: str
+    """The dotted path of the invalid value or the affected object. Empty if the problem concerns the whole request."""
     remedy: str
+    """What to do about the problem, often with a command."""
     override: str | None = None
+    """The option that turns this error into a warning. None if there is none."""
 
 
 def error(code: str, *, where: str = "", override: str | None = None, similar: str = "", **values: object) -> Problem:

@@ -13,45 +13,81 @@ class NewAlertReceiver(Value, frozen=True, kw_only=True):
     """The request to create an alert receiver: a mail address, a webhook or a program."""
 
     name: str
+    """The name, unique among alert receivers."""
     mode: AlertMode
+    """How alerts are delivered: by mail, by an HTTP POST to a webhook, or by running a command."""
     target: str = ""
+    """The mail addresses separated by commas, the URL of the webhook, or the absolute path of the command. Empty if the
+    URL is the secret `url`."""
     severity: AlertSeverity = "warning"
+    """The lowest severity that the receiver gets. `warning` includes errors."""
     kinds: tuple[str, ...] = ()
+    """The kinds of alerts that the receiver gets: `incident`, or codes of problems. Empty means all kinds."""
     server: str = ""
+    """The mail server, as `HOST` or `HOST:PORT`. Empty means the mail server on the node that sends the alert."""
     sender: str = ""
+    """The sender address of mails. Empty means `quorate` at the node that sends the alert."""
     user: str = ""
+    """The SMTP user name, or the system user that runs the command. A command needs one."""
     managed_by: str = ""
+    """The label of the configuration file that manages this object. Empty if no file does."""
     alive_every_s: int = 0
+    """If not 0, the webhook is an external monitor. It gets a heartbeat at this interval (10 to 86,400 seconds), and no
+    alerts."""
     secrets: dict[str, str] = {}
+    """The secrets by name, which are stored encrypted: `password` for mail, `token` or `url` for a webhook."""
 
 
 class AlertReceiverChange(Value, frozen=True, kw_only=True):
-    """The request to change an alert receiver. Null fields stay unchanged. A null in `secrets` deletes a secret."""
+    """The request to change an alert receiver. Fields that are None stay unchanged."""
 
     mode: AlertMode | None = None
+    """How alerts are delivered: by mail, by an HTTP POST to a webhook, or by running a command."""
     target: str | None = None
+    """The mail addresses separated by commas, the URL of the webhook, or the absolute path of the command. Empty if the
+    URL is the secret `url`."""
     severity: AlertSeverity | None = None
+    """The lowest severity that the receiver gets. `warning` includes errors."""
     kinds: tuple[str, ...] | None = None
+    """The kinds of alerts that the receiver gets: `incident`, or codes of problems. Empty means all kinds."""
     server: str | None = None
+    """The mail server, as `HOST` or `HOST:PORT`. Empty means the mail server on the node that sends the alert."""
     sender: str | None = None
+    """The sender address of mails. Empty means `quorate` at the node that sends the alert."""
     user: str | None = None
+    """The SMTP user name, or the system user that runs the command. A command needs one."""
     managed_by: str | None = None
+    """The label of the configuration file that manages this object. Empty if no file does."""
     alive_every_s: int | None = None
+    """If not 0, the webhook is an external monitor. It gets a heartbeat at this interval (10 to 86,400 seconds), and no
+    alerts."""
     secrets: dict[str, str | None] = {}
+    """The secrets to set, by name: `password`, `token` or `url`. None deletes one. Secrets that the new settings do not
+    use are deleted, too."""
 
 
 class AlertReceiverView(Value, frozen=True, kw_only=True):
     """The settings of an alert receiver. Secrets are listed by name only."""
 
     name: str
+    """The name, unique among alert receivers."""
     mode: AlertMode
+    """How alerts are delivered: by mail, by an HTTP POST to a webhook, or by running a command."""
     target: str
+    """The mail addresses separated by commas, the URL of the webhook, or the absolute path of the command. Empty if the
+    URL is the secret `url`."""
     severity: AlertSeverity
+    """The lowest severity that the receiver gets. `warning` includes errors."""
     kinds: tuple[str, ...]
+    """The kinds of alerts that the receiver gets: `incident`, or codes of problems. Empty means all kinds."""
     server: str
+    """The mail server, as `HOST` or `HOST:PORT`. Empty means the mail server on the node that sends the alert."""
     sender: str
+    """The sender address of mails. Empty means `quorate` at the node that sends the alert."""
     user: str
+    """The SMTP user name, or the system user that runs the command. A command needs one."""
     secrets: tuple[str, ...]
+    """The names of the stored secrets. Their values are never shown."""
     secrets_missing: tuple[str, ...] = ()
     """The names of secrets whose values are missing after a restore. An administrator must set them again."""
     alive_every_s: int = 0
@@ -62,14 +98,18 @@ class AlertReceiverList(Value, frozen=True, kw_only=True):
     """All alert receivers, sorted by name."""
 
     as_of: Freshness
+    """The revision and the age of the data in this response."""
     receivers: tuple[AlertReceiverView, ...]
+    """The receivers, sorted by name. If there are none, alerts are sent to nobody."""
 
 
 class AlertDelivery(Value, frozen=True, kw_only=True):
     """The delivery status of an alert for one receiver."""
 
     receiver: str
+    """The name of the alert receiver."""
     result: Literal["sent", "waiting", "given_up"]
+    """`waiting` means that an attempt failed and another will follow. After `given_up`, none will."""
     problem: str = ""
     """Why the last attempt failed."""
 
@@ -78,29 +118,42 @@ class AlertView(Value, frozen=True, kw_only=True):
     """One alert: what happened, the recommended action, and which receivers were notified."""
 
     id: str
+    """The id of the alert, which stays the same until the problem is resolved."""
     kind: str
+    """`incident` for a failure that moved groups. Otherwise the code of the problem."""
     severity: AlertSeverity
+    """How serious the problem is. Receivers can filter by it."""
     subject: str
+    """What the alert is about, such as `group.web`. There is one open alert for each kind and subject."""
     what: str
+    """The problem, as a sentence."""
     next_step: str
+    """What an administrator should do about it."""
     began_at: str
+    """When the alert was raised."""
     ended_at: str
-    """Empty if the problem still exists."""
+    """When the problem was resolved, or the incident ended. Empty if the problem still exists."""
     deliveries: tuple[AlertDelivery, ...]
+    """The result for each receiver that the cluster has tried to notify."""
 
 
 class AlertList(Value, frozen=True, kw_only=True):
     """The recent alerts, newest first."""
 
     as_of: Freshness
+    """The revision and the age of the data in this response."""
     alerts: tuple[AlertView, ...]
+    """The open alerts and the recently resolved ones, newest first."""
 
 
 class AlertTestResult(Value, frozen=True, kw_only=True):
     """The result of sending a test alert to a receiver."""
 
     receiver: str
+    """The name of the alert receiver."""
     answered_by: str
     """The node that sent the message."""
     succeeded: bool
+    """True if the mail server, the webhook or the command accepted the test alert."""
     problem: str = ""
+    """Why the delivery failed. Empty if it succeeded."""

@@ -19,12 +19,19 @@ class ChangeResponse(Value, frozen=True, kw_only=True):
     """
 
     id: str
+    """The id of the changed object. For a node, this is its number. Pass it as `follow` to wait for the change
+    later."""
     name: str
+    """The name of the changed object."""
     changed: bool
+    """False if nothing was written: the object was in the requested state already, or this is a preview."""
     outcome: str
-    """`accepted`, `done`, `failed`, `pending` or `preview`."""
+    """`accepted`: the request did not wait for the effect. `done`: the change has taken effect. `failed`: it has not,
+    and `problems` says why. `pending`: `wait_s` passed first. `preview`: nothing was changed."""
     operation: str = ""
+    """The id of the operation that the change started, such as a move or a drain. Empty if it started none."""
     warnings: tuple[Problem, ...] = ()
+    """Risks and side effects that did not prevent the change."""
     problems: tuple[Problem, ...] = ()
     """The reasons why the requested operation failed, or what the operation still waits for."""
     objects: tuple[ObjectChange, ...] = ()
@@ -45,43 +52,53 @@ class Operation(Value, frozen=True, kw_only=True):
     id: str
     """The id of the change that started the operation. The response to that change has it as `operation`."""
     verb: OperationVerb
+    """What the operation does. `online` starts a group on a node other than its owner."""
     kind: str
-    """`group` or `node`."""
+    """The kind of object that the operation acts on."""
     name: str
+    """The name of that group or node."""
     to: str = ""
-    """The node that the request names as the target."""
+    """The node that the request names as the target. Empty if it names none."""
     author: str = ""
+    """The user who requested the operation. Known only for operations on groups, and for evictions."""
     reason: str = ""
+    """The reason that `author` gave. Empty if there is none."""
     began_at: str = ""
+    """When the operation was requested."""
 
 
 class OperationList(Value, frozen=True, kw_only=True):
     """The operations in progress, oldest first."""
 
     as_of: Freshness
+    """The revision and the age of the data in this response."""
     operations: tuple[Operation, ...] = ()
+    """The unfinished operations, oldest first. Empty if nothing is in progress."""
 
 
 class RenameRequest(Value, frozen=True, kw_only=True):
-    """The request to rename an object. `name` is the new name."""
+    """The request to rename an object."""
 
     name: str
+    """The new name. The object keeps its id."""
 
 
 class ChangeRequest(Value, frozen=True, kw_only=True):
     """One change in a batch, given as the method, path and body of the equivalent single request."""
 
     method: str = "POST"
-    """`POST`, `PATCH`, `PUT` or `DELETE`."""
+    """The HTTP method of the single request."""
     path: str
     """The path, such as `/v1/groups`."""
     body: dict[str, Any] = {}
+    """The JSON body of the single request. Empty if its route takes none."""
 
 
 class BatchRequest(Value, frozen=True, kw_only=True):
     """The request to apply a batch of changes atomically. Each change sees the effects of the earlier ones."""
 
     changes: tuple[ChangeRequest, ...]
+    """The changes, in the order in which they apply. If one is refused, none is made."""
     title: str = ""
     """A summary of the changes, for the history, which keeps the first 200 characters."""
 
@@ -94,3 +111,4 @@ class PropertyChange(Value, frozen=True, kw_only=True):
     """
 
     properties: dict[str, PropertyValue] = {}
+    """The new values by property name. Properties that are not named stay unchanged."""

@@ -9,9 +9,10 @@ from quorate.schema.objects import Freshness
 
 
 class DestroyRequest(Value, frozen=True, kw_only=True):
-    """The request to destroy the cluster. `force` confirms that the cluster should really be destroyed."""
+    """The request to destroy the cluster."""
 
     force: bool = False
+    """Must be true, to confirm that the cluster should really be destroyed."""
 
 
 class CustomCertificate(Value, frozen=True, kw_only=True):
@@ -20,17 +21,20 @@ class CustomCertificate(Value, frozen=True, kw_only=True):
     certificate: str
     """The certificate, followed by the intermediate certificates."""
     key: str
+    """The private key of the certificate. It is never shown again."""
 
 
 class ClusterCertificateView(Value, frozen=True, kw_only=True):
     """The TLS certificate that clients see at the cluster's virtual IP."""
 
     as_of: Freshness
+    """The revision and the age of the data in this response."""
     names: tuple[str, ...] = ()
     """The addresses and DNS names of the cluster. Empty if the cluster has no address of its own."""
     certificate: str = ""
     """The certificate in PEM format. Empty if the cluster has none, or is still issuing it."""
     expires_at: str = ""
+    """When the certificate expires. Empty if there is none."""
     is_custom: bool = False
     """True if an administrator provided the certificate."""
 

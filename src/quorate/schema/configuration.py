@@ -72,15 +72,27 @@ class AlertReceiverEntry(Value, frozen=True, kw_only=True):
     """An alert receiver in a configuration file."""
 
     mode: AlertMode
+    """How alerts are delivered: by mail, by an HTTP POST to a webhook, or by running a command."""
     target: str = ""
+    """The mail addresses separated by commas, the URL of the webhook, or the absolute path of the command. Empty if the
+    URL is the secret `url`."""
     severity: AlertSeverity = "warning"
+    """The lowest severity that the receiver gets. `warning` includes errors."""
     kinds: tuple[str, ...] = ()
+    """The kinds of alerts that the receiver gets: `incident`, or codes of problems. Empty means all kinds."""
     server: str = ""
+    """The mail server, as `HOST` or `HOST:PORT`. Empty means the mail server on the node that sends the alert."""
     sender: str = ""
+    """The sender address of mails. Empty means `quorate` at the node that sends the alert."""
     user: str = ""
+    """The SMTP user name, or the system user that runs the command. A command needs one."""
     alive_every_s: int = 0
+    """If not 0, the webhook is an external monitor. It gets a heartbeat at this interval (10 to 86,400 seconds), and no
+    alerts."""
     secrets: tuple[str, ...] = ()
+    """The names of the receiver's secrets. The file never contains their values."""
     managed_by: str = ""
+    """The label of the configuration file that manages this object. Empty if no file does."""
 
 
 class Configuration(Value, frozen=True, kw_only=True):
@@ -105,7 +117,9 @@ class ConfigurationText(Value, frozen=True, kw_only=True):
     """The configuration of the cluster as the text of a file."""
 
     as_of: Freshness
+    """The revision and the age of the data in this response."""
     text: str
+    """The file in YAML. It has the names of secrets, but not their values."""
 
 
 class ConfigurationRequest(Value, frozen=True, kw_only=True):
@@ -121,6 +135,7 @@ class ConfigurationDifference(Value, frozen=True, kw_only=True):
     """The differences between the cluster and a configuration file."""
 
     as_of: Freshness
+    """The revision and the age of the data in this response."""
     objects: tuple[ObjectChange, ...] = ()
     """What `quorate apply` would change."""
     problems: tuple[Problem, ...] = ()

@@ -11,6 +11,8 @@ class NewDrill(Value, frozen=True, kw_only=True):
     """The request to start a drill, which injects a failure to test failover."""
 
     kind: DrillKind
+    """The failure. `drain`: all groups leave a node. `crash`: the processes of a resource are killed. `kill`: all
+    processes of a node are killed. `isolate`: a node is cut off from the others for some seconds."""
     target: str
     """The name of the node; for *crash*, the name of the resource."""
 
@@ -19,27 +21,40 @@ class DrillDowntimeView(Value, frozen=True, kw_only=True):
     """The downtime of a group during a failover drill."""
 
     group: str
+    """The name of the affected group."""
     downtime_ms: int
+    """How long the group was not online, in milliseconds."""
 
 
 class DrillView(Value, frozen=True, kw_only=True):
     """A failover drill and its result."""
 
     id: str
+    """The id with which `POST /v1/drills/ID/stop` stops the drill."""
     kind: DrillKind
+    """The failure. `drain`: all groups leave a node. `crash`: the processes of a resource are killed. `kill`: all
+    processes of a node are killed. `isolate`: a node is cut off from the others for some seconds."""
     target: str
+    """The name of the node; for *crash*, the name of the resource."""
     state: DrillState
+    """`failed`: the cluster did not recover in time. `interrupted`: the drill was stopped. `refused`: it did not start,
+    because it was not safe."""
     author: str = ""
+    """Who started the drill."""
     at: str
     """When the drill was requested."""
     duration_s: float = 0.0
-    """The time from the start of the drill until the whole cluster had recovered."""
+    """The seconds from the start of the drill until the whole cluster had recovered. 0 if it has not ended."""
     summary: str
+    """The progress or the result, as a sentence."""
     groups: tuple[DrillDowntimeView, ...] = ()
+    """The downtime of each group that the drill interrupted."""
 
 
 class DrillList(Value, frozen=True, kw_only=True):
     """The recorded drills, newest first."""
 
     as_of: Freshness
+    """The revision and the age of the data in this response."""
     drills: tuple[DrillView, ...] = ()
+    """The running drill and the past ones, newest first."""

@@ -8,97 +8,139 @@ from quorate.schema.objects import Freshness
 
 
 class NewFenceDevice(Value, frozen=True, kw_only=True):
-    """The request to create a fence device.
-
-    `plugs` maps each node name to the node's outlet or ID on the device.
-    """
+    """The request to create a fence device."""
 
     name: str
+    """The name, unique among fence devices."""
     agent: str
+    """The name of the fence agent, such as `fence_ipmilan`. Not a path."""
     plugs: dict[str, str]
+    """The outlet or ID on the device for each node that it can fence, by node name."""
     parameters: dict[str, str] = {}
+    """The parameters of the agent. One whose name suggests a secret, such as `password`, is stored as a secret."""
     secrets: dict[str, str] = {}
+    """More parameters of the agent, which are stored encrypted and never shown."""
     action: FenceAction = "off"
+    """Whether a fenced node stays off, or is powered on again. A level with several devices always uses `off`."""
     level: int = 1
+    """From 1 to 9. The lowest level is tried first. A level succeeds only if all its devices succeed."""
     delay_ms: int = 0
+    """The delay before the first call of the agent, up to 60,000 ms. A node that returns during it is not fenced."""
     retries: int = 1
+    """How often a failed call of the agent is repeated: 0 to 10."""
     timeout_s: int = 30
+    """The timeout for one call of the agent: 1 to 600 seconds."""
     managed_by: str = ""
+    """The label of the configuration file that manages this object. Empty if no file does."""
 
 
 class FenceDeviceChange(Value, frozen=True, kw_only=True):
-    """The request to change a fence device. Omitted fields stay unchanged.
-
-    A null value deletes a fence agent parameter. `plugs` replaces the whole mapping from nodes to outlets.
-    """
+    """The request to change a fence device. Fields that are None stay unchanged."""
 
     parameters: dict[str, str | None] = {}
+    """The parameters of the agent to set. None deletes one. A parameter that was a secret stays one."""
     secrets: dict[str, str | None] = {}
+    """The parameters to store encrypted. None deletes one."""
     agent: str | None = None
+    """The name of the fence agent, such as `fence_ipmilan`. Not a path."""
     plugs: dict[str, str] | None = None
+    """The outlet or ID on the device for each node, by node name. Replaces all previous plugs."""
     action: FenceAction | None = None
+    """Whether a fenced node stays off, or is powered on again. A level with several devices always uses `off`."""
     level: int | None = None
+    """From 1 to 9. The lowest level is tried first. A level succeeds only if all its devices succeed."""
     delay_ms: int | None = None
+    """The delay before the first call of the agent, up to 60,000 ms. A node that returns during it is not fenced."""
     retries: int | None = None
+    """How often a failed call of the agent is repeated: 0 to 10."""
     timeout_s: int | None = None
+    """The timeout for one call of the agent: 1 to 600 seconds."""
     managed_by: str | None = None
+    """The label of the configuration file that manages this object. Empty if no file does."""
 
 
 class FenceAttemptView(Value, frozen=True, kw_only=True):
     """One past attempt to fence a node: the call of the fence agent and its result."""
 
     at: str
+    """When the fence agent was called."""
     node: str
+    """The name of the node that was to be fenced."""
     device: str
+    """The name of the fence device."""
     action: str
+    """What the agent was told to do with the node's power."""
     succeeded: bool
+    """True if the agent reported success."""
     duration_ms: int
+    """How long the call took, in milliseconds."""
     by: str
+    """The name of the node that called the agent."""
     detail: str = ""
+    """The error of the agent, or its exit status. Empty if it succeeded."""
 
 
 class FenceDeviceView(Value, frozen=True, kw_only=True):
     """The settings of a fence device. It contains the names of secret parameters, but not their values."""
 
     name: str
+    """The name, unique among fence devices."""
     agent: str
+    """The name of the fence agent, such as `fence_ipmilan`. Not a path."""
     plugs: dict[str, str]
+    """The outlet or ID on the device for each node that it can fence, by node name."""
     parameters: dict[str, str]
+    """The parameters of the agent that are not secret."""
     secrets: tuple[str, ...]
+    """The names of the secret parameters."""
     secrets_missing: tuple[str, ...] = ()
     """The names of secret parameters whose values are missing after a restore. An administrator must set them again."""
     action: str
+    """Whether a fenced node stays off, or is powered on again. A level with several devices always uses `off`."""
     level: int
+    """From 1 to 9. The lowest level is tried first. A level succeeds only if all its devices succeed."""
     delay_ms: int
+    """The delay before the first call of the agent, up to 60,000 ms. A node that returns during it is not fenced."""
     retries: int
+    """How often a failed call of the agent is repeated: 0 to 10."""
     timeout_s: int
+    """The timeout for one call of the agent: 1 to 600 seconds."""
     history: tuple[FenceAttemptView, ...] = ()
+    """The most recent attempts to fence a node with this device, oldest first."""
 
 
 class FenceDeviceList(Value, frozen=True, kw_only=True):
     """Lists all fence devices, and the nodes that none of them can fence."""
 
     as_of: Freshness
+    """The revision and the age of the data in this response."""
     devices: tuple[FenceDeviceView, ...]
+    """The devices, sorted by name."""
     without: tuple[str, ...] = ()
+    """The names of the nodes that no device can fence. Empty if the cluster has no device at all."""
 
 
 class FenceCheck(Value, frozen=True, kw_only=True):
-    """One call of the fence agent during a test, which powers nothing off.
-
-    `node` is empty if the call checks the fence device as a whole.
-    """
+    """One call of the fence agent during a test, which powers nothing off."""
 
     action: str
+    """`monitor` checks that the device responds. `status` queries the power of one plug."""
     node: str = ""
+    """The name of the node whose plug was queried. Empty if the call checks the device as a whole."""
     succeeded: bool
+    """False if the call failed, or if its result cannot be right, such as `off` for a running node."""
     found: str
+    """The result as text: `answers`, `on`, `off`, or what is wrong."""
 
 
 class FenceTestResult(Value, frozen=True, kw_only=True):
-    """The result of testing a fence device. `answered_by` names the node that ran the test."""
+    """The result of testing a fence device."""
 
     device: str
+    """The name of the fence device."""
     answered_by: str
+    """The name of the node that ran the test."""
     succeeded: bool
+    """True if all `status` checks succeeded. `monitor` does not count, because some agents fail it if a plug is off."""
     checks: tuple[FenceCheck, ...]
+    """The calls of the agent, in their order."""

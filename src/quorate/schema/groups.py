@@ -7,19 +7,24 @@ from quorate.model.resources.properties import PropertyValue
 
 
 class NewGroup(Value, frozen=True, kw_only=True):
-    """The request to create a group. `preferred_owners` contains node names, the most preferred first."""
+    """The request to create a group."""
 
     name: str
+    """The name, unique among groups."""
     preferred_owners: tuple[str, ...] = ()
+    """The names of the nodes that the group prefers, the most preferred first. Empty means no preference."""
     failback: str = ""
-    """`prevent` or `immediate`. If `failback` is empty, the property `auto_failback_type` decides."""
+    """`immediate` returns the group to a preferred owner that is available again, and `prevent` does not. If empty, the
+    property `auto_failback_type` decides."""
     properties: dict[str, PropertyValue] = {}
+    """Values for the properties of a group, such as `priority`. The others get their defaults."""
 
 
 class MoveRequest(Value, frozen=True, kw_only=True):
-    """The request to move a group to the node `to`. If `to` is empty, the group moves to the best other node."""
+    """The request to move a group to another node."""
 
     to: str = ""
+    """The name of the target node. Empty means the best other node."""
     return_on_error: bool = False
     """Move the group back if it does not come online on the target node. A group with replicas always goes back."""
     queue: bool = False
@@ -32,6 +37,7 @@ class ReplicaActionRequest(Value, frozen=True, kw_only=True):
     """The request to restart or rebuild the replica on `node`."""
 
     node: str
+    """The name of the node that has the replica."""
 
 
 class MaintenanceRequest(Value, frozen=True, kw_only=True):
@@ -41,6 +47,7 @@ class MaintenanceRequest(Value, frozen=True, kw_only=True):
     """
 
     on: bool = True
+    """True starts the maintenance, and false ends it."""
     for_s: int = 0
     """The number of seconds after which the maintenance expires, or 0 if it must be ended manually."""
 
@@ -49,5 +56,6 @@ class AdoptionRequest(Value, frozen=True, kw_only=True):
     """The request to make the replica on `node` authoritative, overwriting the data of all other replicas."""
 
     node: str
+    """The name of the node whose data is kept."""
     directory: str = ""
     """A directory beside the data directory, which then replaces it. Empty means the data directory itself."""

@@ -7,14 +7,14 @@ from quorate.model.cluster.enrolment import AuditRecord
 
 
 class PastChange(Value, frozen=True, kw_only=True):
-    """An entry of the configuration history.
-
-    `id` is the ULID of the change. `revision` is the revision of the cluster database that the change created.
-    """
+    """An entry of the configuration history."""
 
     id: str
+    """The ULID of the change, with which it can be shown or reverted."""
     revision: int
+    """The revision of the cluster database that the change created."""
     record: AuditRecord
+    """Who made the change, when, and to which object."""
     result: str = ""
     """The outcome for the groups that the change moved, once the moves have finished.
 
@@ -22,9 +22,11 @@ class PastChange(Value, frozen=True, kw_only=True):
 
 
 class PastChanges(Value, frozen=True, kw_only=True):
-    """A page of the configuration history, newest first. `total` counts all entries that match the request."""
+    """A page of the configuration history."""
 
     changes: tuple[PastChange, ...]
+    """The changes on this page, newest first."""
     total: int
+    """The number of changes that match the request, including those that are not on this page."""
     damaged: tuple[str, ...] = ()
     """The keys of audit records in the cluster database that are corrupt."""

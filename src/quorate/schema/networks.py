@@ -10,6 +10,7 @@ class ReceivedHeartbeat(Value, frozen=True, kw_only=True):
     """One of the last heartbeats that a node received from a peer on a network before contact was lost."""
 
     serial: int
+    """The sequence number of the heartbeat. Gaps show lost heartbeats."""
     before_loss_ms: int
     """The time from this heartbeat until the path counted as lost, in ms."""
 
@@ -18,11 +19,15 @@ class HeartbeatPathView(Value, frozen=True, kw_only=True):
     """Statistics of the heartbeats that one node receives from another node on one network."""
 
     network: str
+    """The name of the network that carries the heartbeats."""
     hearer: str
+    """The name of the node that receives the heartbeats."""
     sender: str
+    """The name of the node that sends them."""
     heard: bool
+    """True if heartbeats arrive. False if the path counts as lost."""
     distance: str = "same_subnet"
-    """The distance between the two nodes: `same_subnet`, `cross_subnet` or `cross_site`."""
+    """Where the two nodes are relative to each other. This selects the heartbeat timings."""
     heartbeat_ms: int = 0
     """The time between two heartbeats of the sender, in ms."""
     silence_limit_ms: int = 0
@@ -36,6 +41,7 @@ class HeartbeatPathView(Value, frozen=True, kw_only=True):
     expected: int = 0
     """The number of heartbeats that should have arrived recently."""
     missing: int = 0
+    """How many of the `expected` heartbeats did not arrive."""
     loss: float = 0.0
     """The fraction of the expected heartbeats that did not arrive, from 0 to 1."""
     silent_ms: int = -1
@@ -48,11 +54,15 @@ class NodeHeartbeatPaths(Value, frozen=True, kw_only=True):
     """One node's statistics of the heartbeats that it receives from each peer on each network."""
 
     node: int
+    """The number of the node that receives the heartbeats."""
     paths: tuple[HeartbeatPathView, ...]
+    """One entry for each other node on each network."""
 
 
 class HeartbeatPathMatrix(Value, frozen=True, kw_only=True):
     """Heartbeat statistics between all nodes that are up, sorted by network, receiver and sender."""
 
     as_of: Freshness
+    """The revision and the age of the data in this response."""
     paths: tuple[HeartbeatPathView, ...]
+    """One entry for each direction between two nodes on each network."""

@@ -6,31 +6,24 @@ from quorate.model.base import Value
 
 
 class DrainRequest(Value, frozen=True, kw_only=True):
-    """The request to drain a node. All its groups move to the node `target`.
-
-    If `target` is empty, each group moves to its own best node.
-    """
+    """The request to drain a node: to move all its groups away, and to pause it."""
 
     target: str = ""
+    """The name of the node that takes the groups. If empty, each group moves to its own best node."""
 
 
 class ResumeRequest(Value, frozen=True, kw_only=True):
-    """The request to resume a node after a drain (behaviours 02 §7).
-
-    If `failback` is `immediate`, all drained groups return to the node. If it is `policy`, each group follows its own
-    failback setting.
-    """
+    """The request to resume a node after a drain (behaviours 02 §7)."""
 
     failback: str = "policy"
+    """With `immediate`, all drained groups return to the node. With `policy`, each follows its own failback setting."""
 
 
 class ConfirmPowerOffRequest(Value, frozen=True, kw_only=True):
-    """The request to confirm that a node is powered off.
-
-    The caller must repeat the node's name in `name`, as a safeguard against confirming the wrong node.
-    """
+    """The request to confirm that a node is powered off."""
 
     name: str
+    """The node's name once more, as a safeguard against confirming the wrong node."""
 
 
 class RebuildMemberRequest(Value, frozen=True, kw_only=True):
@@ -41,9 +34,7 @@ class RebuildMemberRequest(Value, frozen=True, kw_only=True):
 
 
 class EvictRequest(Value, frozen=True, kw_only=True):
-    """The request to evict a node.
-
-    With `force`, groups that no other node can take go offline. Without `force`, such groups block the eviction.
-    """
+    """The request to evict a node."""
 
     force: bool = False
+    """If true, groups that no other node can take go offline. If false, such groups block the eviction."""

@@ -10,19 +10,23 @@ from quorate.schema.objects import Freshness, ReasonView
 
 
 class PredictedStepView(Value, frozen=True, kw_only=True):
-    """One predicted step for a group in a dry run.
-
-    `what` is the kind of step, such as `move`. If the step starts or stops resources, `target` names their node.
-    """
+    """One predicted step for a group in a dry run."""
 
     group: str
+    """The name of the group that the step concerns."""
     what: str
+    """`place`: the group gets its first owner. `move`: it goes from `source` to `target`. `hold`: it is put on hold.
+    `stay`: it keeps its owner. `stop`, `start`: resources stop or start on `target`."""
     source: str = ""
+    """The name of the node that the group leaves. Empty if the step has none."""
     target: str = ""
+    """The name of the node that the group goes to, or on which the step happens. Empty if there is none."""
     why: tuple[str, ...] = ()
+    """The cause of the step and the reasons for the chosen node, as sentences."""
     reason_data: tuple[ReasonView, ...] = ()
     """The reasons in `why` as data. A forecast leaves them out, because it has very many steps."""
     resources: tuple[str, ...] = ()
+    """The names of the resources that would stop or start, in this order."""
     anyway: bool = False
     """True if this step would also happen without the previewed change."""
     downtime_ms: int = 0
@@ -38,8 +42,11 @@ class UnavailableGroupView(Value, frozen=True, kw_only=True):
     """A group that should be online, but would be offline after the simulated change or failure."""
 
     group: str
+    """The name of the group."""
     node: str = ""
+    """The name of the node that would own the group. Empty if it would have no owner."""
     why: tuple[str, ...] = ()
+    """What the group would wait for, as sentences."""
     reason_data: tuple[ReasonView, ...] = ()
     """The reasons in `why` as data. A forecast leaves them out."""
     before: bool = False
@@ -53,7 +60,9 @@ class Preview(Value, frozen=True, kw_only=True):
     """
 
     as_of: Freshness
+    """The revision and the age of the data in this response."""
     of: str
+    """The previewed change or failure, as text such as `the loss of node n2`."""
     digest: str = ""
     """A digest of this preview.
 
@@ -61,7 +70,9 @@ class Preview(Value, frozen=True, kw_only=True):
     has_changes: bool = True
     """False if the cluster is in the requested state already, so that the command would write nothing."""
     steps: tuple[PredictedStepView, ...] = ()
+    """What the cluster would do, in this order. Empty if no group would be affected."""
     unserved: tuple[UnavailableGroupView, ...] = ()
+    """The groups that should be online, but would be offline at the end."""
     waiting: tuple[UnavailableGroupView, ...] = ()
     """The groups that are in their desired state, but wait to move to another node.
 
@@ -89,12 +100,11 @@ class FailureImpactView(Value, frozen=True, kw_only=True):
     """The predicted effects of losing one node, one site, or the quorum storage or witness."""
 
     lost: str
+    """The name of the lost node or fault domain, or what kind of quorum resource or witness is lost."""
     kind: str
-    """The kind of the lost object: `node`, `site` or `quorum`.
-
-    `quorum` means the quorum resource or the witness.
-    """
+    """The kind of the lost object. `quorum` means the quorum resource or the witness."""
     keeps_majority: bool
+    """False if the cluster would lose its quorum, and could no longer make decisions."""
     further_losses: int
     """The number of voters, no matter which, that could still be lost after this loss.
 
@@ -115,6 +125,7 @@ class FailureImpactView(Value, frozen=True, kw_only=True):
     Groups that are offline already are not included.
     """
     needs_proof: tuple[str, ...] = ()
+    """The groups that could not fail over until it is confirmed that a lost node is powered off."""
     commits_wait: tuple[str, ...] = ()
     """The groups that would stay online, but whose commits would wait, because too few replicas are left."""
 
@@ -123,4 +134,6 @@ class Forecast(Value, frozen=True, kw_only=True):
     """The predicted effects of each single failure: of a node, a site, or the quorum storage or witness."""
 
     as_of: Freshness
+    """The revision and the age of the data in this response."""
     losses: tuple[FailureImpactView, ...]
+    """One entry for each node that is up, each fault domain with its own set of nodes, and the quorum resource."""

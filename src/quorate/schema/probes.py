@@ -12,9 +12,13 @@ class ProbeTarget(Value, frozen=True, kw_only=True):
     """A machine to probe: its address on each shared network, and its ports."""
 
     host_name: str
+    """The machine's host name, which the others try to resolve."""
     addresses: dict[str, str]
+    """The machine's IP address on each network, by network name."""
     udp_port: int
+    """The port for heartbeats, to which the probe packets go."""
     tcp_ports: tuple[int, ...]
+    """The TCP ports that the other machines must be able to connect to."""
     permit: str = ""
     """The probe permit in hexadecimal, if this machine is a node of a running cluster. Its sentinel uses the port
     for heartbeats, and ignores probes without a permit (`wire.probe_permit`)."""
@@ -28,6 +32,7 @@ class ProbePlan(Value, frozen=True, kw_only=True):
     secret: str
     """32 hexadecimal digits. Packets without this secret are ignored."""
     machines: tuple[ProbeTarget, ...]
+    """All machines that take part, including the one that receives this plan."""
     disks: tuple[str, ...] = ()
     """The disks to reserve briefly as a test. No machine uses them."""
 
@@ -41,22 +46,30 @@ class NetworkProbeResult(Value, frozen=True, kw_only=True):
     """The results of the probe packets that one machine has sent to another over one network."""
 
     receiver: int
+    """The index of the probed machine in `machines` of the plan."""
     network: str
+    """The name of the network that the packets were sent on."""
     sent: int
+    """The number of small packets that were sent."""
     large_bytes: int
+    """The size of the large packets, which test the MTU."""
     answered: int = 0
     """The number of small packets that got a reply."""
     large_answered: int = 0
     """The number of large packets that got a reply. Only nodes of a running cluster reply to them."""
     round_trip_us: int = -1
+    """The median round-trip time of small packets, in µs. -1 if no reply arrived."""
     shortest_us: int = -1
+    """The shortest round-trip time, in µs. -1 if no reply arrived."""
     blocked_ports: tuple[str, ...] = ()
+    """The TCP ports of the receiver that could not be reached, such as `7400/tcp`."""
 
 
 class MachineProbeResults(Value, frozen=True, kw_only=True):
     """The results of one machine's validation tests: network probes, locks, disk reservations and DNS."""
 
     probes: tuple[NetworkProbeResult, ...] = ()
+    """One result for each probed machine on each network."""
     locks: dict[str, LockTestResult] = {}
     """For each shared directory: what happened when this machine tried to take the first machine's lock."""
     reservations: dict[str, ReservationTestResult] = {}
@@ -69,6 +82,7 @@ class JoinValidationRequest(Value, frozen=True, kw_only=True):
     """The request to validate machines before they join. The machines must listen on the ports in `plan`."""
 
     plan: ProbePlan
+    """The machines and ports that the nodes of the cluster should probe."""
     machines: dict[str, EnrolmentRequest]
     """The request with which each machine would join. No token is needed."""
 

@@ -19,7 +19,9 @@ class TypeList(Value, frozen=True, kw_only=True):
     """The names of the resource types that are installed on the responding node."""
 
     types: tuple[str, ...]
+    """The names of the types. Without the parameter `text`, systemd units and OCF agents appear as one pattern each."""
     problems: tuple[Problem, ...] = ()
+    """Warnings about types whose versions differ between nodes, or that a node cannot use."""
     registered: dict[str, str] = {}
     """The version of each of these types that is registered for all nodes."""
 
@@ -28,13 +30,19 @@ class TypePropertyView(Value, frozen=True, kw_only=True):
     """The definition of one property of a resource type."""
 
     name: str
+    """The key of the property in `properties` of a resource."""
     description: str = ""
+    """What the property means, as a short phrase."""
     kind: str = "string"
-    """`string`, `strings`, `integer`, `number` or `boolean`."""
+    """The JSON type of the value. `strings` is a list."""
     required: bool
+    """True if every resource of the type must set the property."""
     default: PropertyValue
+    """The value of a resource that does not set the property. None if there is no default."""
     choices: tuple[str, ...] = ()
+    """The allowed values. Empty if the property is not limited to a list."""
     unit: str = ""
+    """The unit of a number, such as `ms`. Empty if it has none."""
     secret: bool = False
     """True if the cluster stores the value encrypted, and never shows it."""
     reference_alias: str = ""
@@ -45,13 +53,20 @@ class TypeView(Value, frozen=True, kw_only=True):
     """The description and properties of a resource type, from its manifest."""
 
     name: str
+    """The name that a new resource gives as its `type`."""
     description: str
+    """What resources of this type run or provide."""
     required_proof: ProofLevel
+    """The evidence that a lost node has stopped, before such a resource may start elsewhere: its `lease` has expired,
+    its `watchdog` has reset it, or it was `fenced`."""
     properties: tuple[TypePropertyView, ...]
+    """The type-specific properties. Those that every resource has are not included."""
     version: str = ""
     """The version of the code, if the type is not a part of Quorate."""
     is_registered: bool = False
+    """True if the cluster stores the type's code, and distributes it to all nodes."""
     problems: tuple[Problem, ...] = ()
+    """Warnings if the type's version differs between nodes, or if a node cannot use it."""
 
 
 class TypeCheck(Value, frozen=True, kw_only=True):

@@ -25,8 +25,11 @@ class MachineAddress(Value, frozen=True, kw_only=True):
     """One IP address of a machine, and the interface that has it."""
 
     address: str
+    """The IPv4 or IPv6 address, without a prefix length."""
     prefix_length: int
+    """The length of the subnet's prefix, in bits."""
     interface: str
+    """The kernel's name of the network adapter, such as `eth0`."""
     mtu: int = 1500
     """The size of the largest packet, in bytes."""
     strict_source_check: bool = False
@@ -49,23 +52,31 @@ class MachineInventory(Value, frozen=True, kw_only=True):
     """The software, addresses, clock and storage that a machine reports about itself."""
 
     host_name: str
+    """The name that the machine reports for itself."""
     cluster: str = ""
     """The cluster to which the machine belongs. Empty: none."""
     quorate: str = ""
+    """The installed version of Quorate."""
     release: int = 2
+    """The release of that version: a number that increases when records or messages between nodes change."""
     lowest_release: int = 2
     """The oldest release that the machine's software is compatible with."""
     python: str = ""
+    """The version of the Python that runs Quorate."""
     etcd: str = ""
+    """The version of the machine's etcd. Empty if it has none."""
     kernel: str = ""
+    """The major and minor version of Linux, such as `6.1`."""
     machine_id: str = ""
     """A hash of /etc/machine-id."""
     programs: tuple[str, ...] = ()
     """The installed programs that some resource types need."""
     addresses: tuple[MachineAddress, ...] = ()
+    """The machine's IP addresses, each with its interface."""
     own_name_addresses: tuple[str, ...] = ()
     """The addresses to which the machine resolves its own host name."""
     clock_synchronised: bool = True
+    """False if the machine reports that NTP does not synchronize its clock."""
     wall_time_s: float = 0.0
     """The Unix time at which the machine sent this report."""
     sync_ms: float = -1.0
@@ -85,8 +96,11 @@ class NetworkMeasurement(Value, frozen=True, kw_only=True):
     """The measured packet loss and latency from one machine to another over one network."""
 
     sender: str
+    """The name of the machine that sent the packets."""
     receiver: str
+    """The name of the machine that they were sent to."""
     network: str
+    """The name of the network that the packets were sent on."""
     sent: int
     """The number of small packets that were sent."""
     received: int
@@ -94,6 +108,7 @@ class NetworkMeasurement(Value, frozen=True, kw_only=True):
     large_bytes: int = 0
     """The size of the large packets, with their headers. 0: none were sent."""
     large_arrive: bool = True
+    """False if small packets arrive but large ones do not, which indicates a wrong MTU."""
     round_trip_us: int = -1
     """The median round-trip time, in µs. -1: no reply arrived."""
     shortest_us: int = -1
@@ -108,21 +123,24 @@ class ValidationCheck(Value, frozen=True, kw_only=True):
     area: str
     """What was checked: software, clocks, names, networks, storage, quorum or configuration."""
     result: CheckResult
+    """The verdict for this area. `not_run` also makes the validation unsuccessful."""
     found: str
     """What the check has found or compared, as a sentence."""
     problems: tuple[Problem, ...] = ()
+    """The errors and warnings in this area, each with its remedy."""
 
 
 class ValidatedMachine(Value, frozen=True, kw_only=True):
     """The validation result of one machine."""
 
     name: str
+    """The name of the node, or of the machine that is to join."""
     status: int
-    """The sum of the numbers in the table of docs/howto/validate.md. 0: the machine did not respond."""
+    """The flags for this machine, as in `status` of the report. 0 if the machine did not respond."""
     clock_ahead_s: float = 0.0
     """How many seconds the machine's clock is ahead of the clock of the machine that ran the validation."""
     facts: MachineInventory | None = None
-    """None if the machine did not respond."""
+    """What the machine reported about itself. None if it did not respond."""
 
 
 class ValidationReport(Value, frozen=True, kw_only=True):
@@ -133,9 +151,12 @@ class ValidationReport(Value, frozen=True, kw_only=True):
     cluster: str = ""
     """The name of the cluster. Empty if the machines do not belong to a cluster yet."""
     status: int
-    """The sum of the numbers in the table of docs/howto/validate.md."""
+    """The sum of these flags: 1 completed, 2 checks not run, 4 failures, 8 warnings, 64 checks not applicable."""
     successful: bool
     """True if all checks ran and none failed."""
     machines: tuple[ValidatedMachine, ...]
+    """The validated machines, sorted by name."""
     checks: tuple[ValidationCheck, ...]
+    """The result for each area."""
     paths: tuple[NetworkMeasurement, ...] = ()
+    """The measurements between each two machines on each network."""

@@ -12,6 +12,7 @@ class RestoreRequest(Value, frozen=True, kw_only=True):
     """A request to restore the cluster's configuration from a backup, overwriting whatever differs."""
 
     archive: bytes
+    """The content of the backup file."""
     preview: bool = False
     """If true, report what the restore would do, and change nothing."""
     confirmed: bool = False
@@ -30,6 +31,7 @@ class RestoreItem(Value, frozen=True, kw_only=True):
     """One object that a restore changes."""
 
     action: Literal["added", "changed", "removed"]
+    """What the restore does with the object."""
     kind: Literal[
         "cluster",
         "node",
@@ -43,7 +45,9 @@ class RestoreItem(Value, frozen=True, kw_only=True):
         "check",
         "resource_type",
     ]
+    """The kind of the object. `set` is a group set."""
     name: str
+    """The name of the object."""
     detail: str = ""
     """The names of the fields that change."""
 
@@ -58,7 +62,9 @@ class RestoreResult(Value, frozen=True, kw_only=True):
     at: str
     """The time at which the backup was made."""
     preview: bool
+    """True if nothing was changed, because the request was a dry run."""
     items: tuple[RestoreItem, ...] = ()
+    """The objects that the restore adds, changes or removes."""
     left_offline: tuple[str, ...] = ()
     """The changed groups, which stay offline until an administrator starts them."""
     parts: int = 0

@@ -17,14 +17,18 @@ class NodeSpec(Value, frozen=True, kw_only=True):
     """The specification of a node, with its addresses."""
 
     node: int
+    """The number of the node, which is its id. It is never used again after an eviction."""
     name: str
+    """The name, unique among nodes."""
     addresses: dict[str, str] = {}
     """The address on each network, by the name of the network."""
     fabric_address: str = ""
+    """The extra IP address at which the node's etcd member is reachable over any cluster network."""
     public_key: str = ""
     """The SHA-256 of the public key in the node's certificate, in hexadecimal. The other nodes identify the node by
     this value."""
     votes: int = 1
+    """1 if the node has a vote in the quorum now, otherwise 0."""
     vote_pending: bool = False
     """True while the node is becoming an etcd voter. Meanwhile every majority must hold with and without this vote
     (design §4, rule 4)."""
@@ -36,9 +40,13 @@ class NodeSpec(Value, frozen=True, kw_only=True):
     capacity: dict[str, int] = {}
     """The capacity that the node offers to groups, by name. A missing name means 0."""
     api_port: int = 7400
+    """The TCP port of the node's REST API."""
     heartbeat_port: int = 7401
+    """The UDP port on which the node receives heartbeats."""
     client_port: int = 7402
+    """The TCP port on which the node's etcd member serves clients."""
     peer_port: int = 7403
+    """The TCP port on which the node's etcd member talks to the other members."""
 
     @property
     def client_url(self) -> str:
@@ -75,13 +83,18 @@ class EvictedNode(Value, frozen=True, kw_only=True):
     """The record of an evicted node. It tells a machine that comes back later about its eviction."""
 
     node: int
+    """The number that the node had. It is never used again."""
     name: str
+    """The name that the node had. A new node may take it."""
     at: str
+    """When the node was removed."""
     at_s: float
     """The Unix time of the eviction. Used for the join delay after an eviction (behaviours 02 §5.1), never for
     leases."""
     author: str = ""
+    """Who requested the eviction."""
     reason: str = ""
+    """The reason that `author` gave. Empty if there is none."""
     public_key: str = ""
     """SHA-256 of the node's public key, which identifies the evicted machine if it requests the shared keys."""
     peer: str = ""
@@ -134,9 +147,13 @@ class DestroyClusterRequest(Value, frozen=True, kw_only=True):
     """A request to destroy the cluster permanently."""
 
     id: str
+    """The UUID of the request."""
     author: str = ""
+    """Who requested the destruction."""
     reason: str = ""
+    """The reason that `author` gave. Empty if there is none."""
     at: str = ""
+    """When the destruction was requested."""
 
 
 ProfileName = Literal["default", "fast", "wide"]
@@ -147,7 +164,9 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     """The cluster-wide configuration. `common_properties.cluster` describes the settable properties."""
 
     name: str
+    """The name that administrators gave the cluster."""
     id: str
+    """The id that the cluster got when it was created. A rename does not change it."""
     description: str = ""
     profile: ProfileName = "default"
     settled_profile: str = ""
@@ -167,6 +186,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     cross_site_threshold: int = 0
     route_history_length: int = 10
     fabric_prefix: str = ""
+    """The subnet from which the nodes get their fabric addresses."""
     next_node: int = 2
     """The number of the next new node. Node numbers are never used again."""
     functional_level: int = 2

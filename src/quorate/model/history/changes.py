@@ -68,34 +68,43 @@ ChangeAction = Literal["added", "changed", "removed"]
 
 
 class FieldChange(Value, frozen=True, kw_only=True):
-    """The change of one field, such as `properties.command_line`.
-
-    `before` or `after` is None if the field had no value before or after the change.
-    """
+    """The change of one field of an object. Secrets are masked."""
 
     field: str
+    """The name of the field. An entry of a mapping has a dotted name, such as `properties.command_line`."""
     before: Any = None
+    """The old value, of any JSON type. None if the field had no value."""
     after: Any = None
+    """The new value, of any JSON type. None if the field has no value any more."""
 
 
 class ObjectChange(Value, frozen=True, kw_only=True):
     """The change of one object, with every field that differs."""
 
     action: ChangeAction
+    """Whether the object is new, different or gone."""
     kind: str
+    """The kind of the object, such as `group`, `resource` or `fence_device`."""
     name: str
+    """The name of the object."""
     key: str
+    """The key of the object's record in the cluster database. Its form can change between versions."""
     fields: tuple[FieldChange, ...] = ()
+    """The fields that differ. For an added or removed object, the fields that are not empty."""
 
 
 class MovedGroupView(Value, frozen=True, kw_only=True):
     """The outcome for one group that was moved by an administrator's request, as the history shows it."""
 
     group: str
+    """The name that the group had at that time."""
     previous_owner: str
     """The node that the group left."""
     owner: str
+    """The name of the node that owned the group at the end."""
     outcome: IncidentOutcome
+    """The group's state at the end. `next_owner_failed`: that failure is a separate incident. `not_finished`: the
+    record was closed before the result was known."""
     why: str = ""
     """The reason why the group is not online."""
     duration_ms: int = 0
@@ -103,16 +112,24 @@ class MovedGroupView(Value, frozen=True, kw_only=True):
 
 
 class PastChangeView(Value, frozen=True, kw_only=True):
-    """One entry of the change history, with old and new values. `revision` is the store revision that it created."""
+    """One entry of the change history, with old and new values."""
 
     id: str
+    """The ULID of the change, with which it can be shown or reverted."""
     revision: int
+    """The revision of the cluster database that the change created."""
     at: str
+    """When the change was made. Empty if the record is damaged."""
     author: str
+    """Who made the change."""
     reason: str
+    """The reason that `author` gave. Empty if there is none."""
     what: str
+    """The change in a few words, such as `create group web`. If several changes were made as one, their title."""
     detail: str
+    """More about the change, as text. Often empty."""
     objects: tuple[ObjectChange, ...]
+    """The old and new values of each changed object. Empty if `values_kept` is false."""
     values_kept: bool
     """False if the change concerned no specification, or if its values were too large to be stored."""
     moved_groups: tuple[MovedGroupView, ...] = ()
@@ -125,8 +142,11 @@ class ConfigurationDiff(Value, frozen=True, kw_only=True):
     """The differences between the configurations at two revisions."""
 
     since: int
+    """The older of the two revisions."""
     until: int
+    """The newer of the two revisions."""
     objects: tuple[ObjectChange, ...]
+    """The objects that differ. Empty if the configurations are equal."""
     incomplete: tuple[str, ...] = ()
     """The changes between the two revisions whose values are not stored."""
 

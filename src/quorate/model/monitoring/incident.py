@@ -56,10 +56,12 @@ class IncidentEntry(Value, frozen=True, kw_only=True):
     """One event of an incident."""
 
     at_ms: int
+    """The milliseconds from the start of the incident until this event."""
     node: str
     """The name of the node that caused the event, or on which it happened. Empty if the event concerns the whole
     cluster."""
     what: str
+    """What happened, as a sentence."""
 
 
 class IncidentNote(Value, frozen=True, kw_only=True):
@@ -68,7 +70,9 @@ class IncidentNote(Value, frozen=True, kw_only=True):
     at: str
     """The time when the note was written, in UTC."""
     author: str
+    """The user who wrote the note."""
     text: str
+    """The note, of up to 2,000 characters."""
 
 
 class Incident(Value, frozen=True, kw_only=True):

@@ -16,11 +16,15 @@ class WitnessJoinRequest(Value, frozen=True, kw_only=True):
     secret: str
     """The secret of the token, in hexadecimal."""
     name: str
+    """The name of the machine that becomes the witness host."""
     address: str
     """The address at which nodes reach the machine."""
     peer_port: int
+    """The TCP port on which the machine's etcd member talks to the other members."""
     certificate_request: str
+    """The certificate signing request for the machine's key, in PEM format."""
     release: int = 1
+    """The release of the machine's Quorate: a number that increases when records or messages change."""
     etcd: str = ""
     """The version of the machine's etcd; empty if it has none."""
     time_s: float = 0.0
@@ -31,11 +35,17 @@ class WitnessPeerNode(Value, frozen=True, kw_only=True):
     """One cluster node as a witness host knows it: name, addresses, ports and public key hash."""
 
     node: int
+    """The number of the node, which is its id. It is never used again after an eviction."""
     name: str
+    """The name, unique among nodes."""
     fabric_address: str
+    """The extra IP address at which the node's etcd member is reachable over any cluster network."""
     addresses: dict[str, str]
+    """The node's IP address on each network, by network name."""
     peer_port: int
+    """The TCP port on which the node's etcd member talks to the other members."""
     api_port: int
+    """The TCP port of the node's REST API."""
     public_key: str
     """The SHA-256 of the node's public key. The witness host identifies the node by it."""
 
@@ -44,12 +54,19 @@ class WitnessJoinResponse(Value, frozen=True, kw_only=True):
     """The response to a new witness host: its certificate and the CA in PEM, but no secret of the cluster."""
 
     cluster_id: str
+    """The id of the cluster that the witness host has joined."""
     cluster_name: str
+    """The name of that cluster."""
     profile: str
+    """The name of the set of timings that the witness host's etcd member must use."""
     nodes: tuple[WitnessPeerNode, ...]
+    """The nodes that may connect to the witness host."""
     certificate: str
+    """The certificate of the witness host."""
     authority: str
+    """The certificates of the CA against which the witness host verifies the nodes."""
     key_progress: KeyRotationProgress
+    """The key rotation and step that these certificates belong to."""
 
 
 class EnrolledWitness(Value, frozen=True, kw_only=True):
@@ -71,6 +88,7 @@ class WitnessKeysRequest(Value, frozen=True, kw_only=True):
     """A witness host's request for a new certificate from the cluster's current CA."""
 
     certificate_request: str
+    """The certificate signing request in PEM format. Its key identifies the witness host."""
     key_progress: KeyRotationProgress
     """The witness host's progress in the rotation of the shared keys."""
 
@@ -79,8 +97,11 @@ class WitnessCertificates(Value, frozen=True, kw_only=True):
     """The certificates, in PEM, with which a witness host can communicate with the nodes."""
 
     key_progress: KeyRotationProgress
+    """The key rotation and step that these certificates belong to."""
     certificate: str
+    """The certificate of the witness host."""
     ca_certificates: str = field(name="authorities")
+    """The certificates of the CAs against which the witness host verifies the nodes."""
     under_way: bool
     """True while a key rotation is in progress. The witness host must then poll again soon."""
 
@@ -109,6 +130,7 @@ class WitnessLogPosition(Value, frozen=True, kw_only=True):
     member: str
     """The etcd member ID, in hex."""
     last_entry: int
+    """The index of the last entry in the member's Raft log."""
     in_use: bool = False
     """True if the member runs with this log. Only then do the nodes remember the position."""
 

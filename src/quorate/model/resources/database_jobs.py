@@ -39,6 +39,7 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     """A request to run a PostgreSQL backup or restore job. Sending it again polls the job's state."""
 
     group: str
+    """The name of the group that contains the database."""
     id: str
     """A random ID that the client chooses for the job."""
     action: Literal["list", "backup", "plan", "restore", "inspect", "archive", "verify", "take"]
@@ -58,8 +59,9 @@ class DatabaseJobRequest(Value, frozen=True, kw_only=True):
     must_reach: int | None = None
     """For `restore`: `reached` of an `archive` job. Without it, only the primary's node archives its commits first."""
     own_data: str = ""
+    """The system identifier of the replicas. The node fills it in."""
     own_timeline: int = 0
-    """The system identifier and the timeline of the replicas. The node fills in both."""
+    """The timeline of the replicas. The node fills it in."""
     other_directories: tuple[str, ...] = field(default=(), name="other_folders")
     """The data directories of the other databases on this node. The node fills them in."""
 
@@ -68,11 +70,15 @@ class DatabaseBackup(Value, frozen=True, kw_only=True):
     """One PostgreSQL backup in the backup repository."""
 
     name: str
+    """The label of the backup in the repository, with which a restore can select it."""
     kind: str
+    """`full`, `differential` or `incremental`."""
     ended_s: float
     """The earliest wall time to which this backup can be restored, in seconds."""
     version: str
+    """The major version of PostgreSQL that the data belongs to."""
     timeline: int
+    """The PostgreSQL timeline on which the backup ended."""
     size_bytes: int
     """The size of the database."""
 
@@ -81,7 +87,9 @@ class ReusableDataDirectory(Value, frozen=True, kw_only=True):
     """An existing or restored PostgreSQL data directory that a resource can take over as its data."""
 
     directory: str = field(name="folder")
+    """The path of the directory on the responding node."""
     version: str
+    """The major version of PostgreSQL that the data belongs to."""
     backup: str = ""
     """The backup from which the directory was restored."""
     last_commit_s: float = 0.0
@@ -94,7 +102,9 @@ class DatabaseJobStatus(Value, frozen=True, kw_only=True):
     """The progress or result of a PostgreSQL backup or restore job. A failed job raises an error instead."""
 
     is_done: bool = False
+    """False while the job runs. Send the same request again to get the result."""
     progress: str = ""
+    """What the job is doing now, as text. Empty when it is done."""
     backups: tuple[DatabaseBackup, ...] = ()
     """The result of `list`, `backup`, `take`, `plan` and `verify`, the oldest first."""
     found: ReusableDataDirectory | None = None
@@ -106,6 +116,7 @@ class DatabaseJobStatus(Value, frozen=True, kw_only=True):
     is_previous_database: bool = field(default=False, name="is_former_database")
     """For `plan`: the backup is from before a major upgrade, so its archive does not lead to the newest commits."""
     warnings: tuple[str, ...] = ()
+    """For `plan` and `restore`: what the caller should know about the chosen backup or target."""
 
 
 def substitute_group_name(text: str, group: str) -> str:

@@ -30,6 +30,7 @@ class NodeCheck(Value, frozen=True, kw_only=True):
     *exists*, so that the cluster can also say the opposite.
     """
     passed: bool
+    """True if the node meets the requirement."""
     reason: str = ""
     """Why the check has failed, if `words` do not say it already."""
     property: str = ""
@@ -47,14 +48,18 @@ class PreflightResult(Value, frozen=True, kw_only=True):
     """One node's preflight results, or why it cannot use the resource type."""
 
     checks: tuple[NodeCheck, ...] = ()
+    """Each requirement of the resource, and whether the node meets it."""
     unusable: str = ""
+    """Why the node could not load or check the resource type. Empty if it could."""
 
 
 class PreflightRequest(Value, frozen=True, kw_only=True):
     """A preflight request: a resource type and properties that a node checks without starting anything."""
 
     type: str
+    """The name of the resource type, such as `ip_address` or `systemd:nginx`."""
     name: str = ""
+    """The name that the resource would have. It may be empty."""
     node: str = ""
     """The name of the responding node, which fills it in."""
     stored_properties: Mapping[str, PropertyValue] = field(default_factory=dict, name="properties")

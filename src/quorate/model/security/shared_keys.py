@@ -40,7 +40,10 @@ class KeyRotationProgress(Value, frozen=True, kw_only=True):
     """One node's progress in a key rotation: it has completed `step` of rotation `number`."""
 
     number: int
+    """The generation of the shared keys. Each rotation increases it."""
     step: KeyRotationStep
+    """The last completed step. `accept`: new keys are accepted. `send`: they are used. `refuse`: old keys are
+    refused."""
 
     def has_completed(self, change: KeyRotation) -> bool:
         """Return True if the node has completed the current step of this rotation."""
@@ -51,32 +54,41 @@ class KeyRotationProgress(Value, frozen=True, kw_only=True):
 
 
 class SharedKeys(Value, frozen=True, kw_only=True):
-    """One generation of the keys that all nodes share. Certificates and CA keys are PEM; `heartbeat_key` is hex."""
+    """One generation of the keys that all nodes share."""
 
     number: int
+    """The generation of the shared keys. Each rotation increases it."""
     node_ca: str = field(name="node_authority")
+    """The certificate of the CA that signs node certificates, in PEM format."""
     node_ca_key: str = field(name="node_authority_key")
+    """The private key of the node CA, in PEM format."""
     user_ca: str = field(name="user_authority")
+    """The certificate of the CA that signs user certificates, in PEM format."""
     user_ca_key: str = field(name="user_authority_key")
+    """The private key of the user CA, in PEM format."""
     heartbeat_key: str
+    """The key that authenticates heartbeats, in hexadecimal."""
     secret_key: str
     """The key that encrypts secret properties. It is one line of the key file."""
 
 
 class NodeKeys(Value, frozen=True, kw_only=True):
-    """A node's copy of the keys that all nodes share, for sending to a node that lacks them.
-
-    The first CA of each bundle signs new certificates, and the others are still trusted. Heartbeats are sent with the
-    first key in `heartbeat_keys`. New secrets are encrypted with the last key in `secret_keys`.
-    """
+    """A node's copy of the keys that all nodes share, for sending to a node that lacks them."""
 
     key_progress: KeyRotationProgress
+    """The key rotation and step that this copy belongs to."""
     node_cas: str = field(name="node_authorities")
+    """The trusted CAs of node certificates, in PEM format. The first one signs new certificates."""
     node_ca_key: str = field(name="node_authority_key")
+    """The private key of the first node CA, in PEM format."""
     user_cas: str = field(name="user_authorities")
+    """The trusted CAs of user certificates, in PEM format. The first one signs new certificates."""
     user_ca_key: str = field(name="user_authority_key")
+    """The private key of the first user CA, in PEM format."""
     heartbeat_keys: str
+    """The accepted keys for heartbeats, concatenated in hexadecimal. Heartbeats are sent with the first one."""
     secret_keys: str
+    """The keys that decrypt secret properties, one on each line. New secrets are encrypted with the last one."""
     coming: SharedKeys | None = None
     """The next set of shared keys. Nodes accept these keys, but do not use them yet."""
 
