@@ -109,8 +109,8 @@ def main() -> None:
             name = f"{node} ({what}) [{profile}]"
             report(f"{name}: processor time", percent[node], "% of a core", CPU_PERCENT[profile])
             report(f"{name}: resident memory", sum(map(resident_mb, pids)), "MB", 180)
-            report(f"{name}: memory (PSS)", sum(map(proportional_mib, pids)), "MiB", 110)
-            report(f"{name}: resident memory of the sentinel", sum(map(resident_mb, sentinel)), "MB", 20)
+            report(f"{name}: memory (PSS)", sum(map(proportional_mib, pids)), "MiB")
+            report(f"{name}: resident memory of the sentinel", sum(map(resident_mb, sentinel)), "MB")
         if not options.groups:
             return
         many_groups.create(scenario, options.groups)

@@ -17,6 +17,7 @@ from pathlib import Path
 import pytest
 from user_directories import USER, Directories
 
+from quorate import _compat
 from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, SandboxedProcess
 from quorate.adapters.process.output import MAX_LINES_PER_PERIOD, RATE_LIMIT_PERIOD_S, OutputWriter
 from quorate.adapters.process.sandbox import LaunchFailed
@@ -494,7 +495,7 @@ def user_processes(user: int) -> list[str]:
 
 def wait_until_ended(pid: int) -> None:
     try:
-        descriptor = os.pidfd_open(pid)
+        descriptor = _compat.pidfd_open(pid)
     except ProcessLookupError:
         return
     ended = select.select([descriptor], [], [], 20)[0]

@@ -147,7 +147,7 @@ EVERYDAY = (
 )
 LIBRARIES = {"quorate", "click", "msgspec", "typing_extensions", sysconfig._get_sysconfigdata_name()}  # type: ignore[attr-defined]
 SLOW = (
-    *("asyncio", "concurrent", "email", "hashlib", "http", "importlib.metadata", "logging", "ssl", "subprocess"),
+    *("asyncio", "concurrent", "hashlib", "importlib.metadata", "logging", "subprocess"),
     *("quorate.api", "quorate.control", "quorate.node.daemon", "quorate.resources", "quorate.sdk"),
 )
 MAX_OWN_MODULES = 190

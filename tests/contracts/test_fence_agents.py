@@ -12,6 +12,7 @@ import pytest
 from fakes.fencing_memory import MemoryAgents
 from fence_program import install
 
+from quorate import _compat
 from quorate.adapters.fencing import FenceAgentRunner
 from quorate.ports.fencing import FenceAgentResult, FenceAgents
 
@@ -142,7 +143,7 @@ async def test_password_at_the_cut_of_a_long_output_is_removed_completely(tmp_pa
 def _ends(process: int) -> bool:
     """Return True if the process ends within a minute. It was killed, but no parent waits for it."""
     try:
-        waited = os.pidfd_open(process)
+        waited = _compat.pidfd_open(process)
     except ProcessLookupError:
         return True
     try:

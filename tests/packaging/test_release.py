@@ -24,9 +24,12 @@ import importlib, pkgutil, ssl, sys, zoneinfo, quorate
 for module in pkgutil.walk_packages(quorate.__path__, "quorate."):
     if not module.name.endswith("__main__"):
         importlib.import_module(module.name)
-import obstore, os, psycopg.pq, signal
-signal.pidfd_send_signal(os.pidfd_open(os.getpid()), 0)
-os.memfd_create("trial")
+import obstore, os, psycopg.pq
+from google.protobuf.internal.api_implementation import Type
+assert Type() == 'upb'  # and not the slow version in Python
+from quorate import _compat
+_compat.pidfd_send_signal(_compat.pidfd_open(os.getpid()), 0)
+_compat.memfd_create("trial")
 print(open("/proc/self/maps").read())
 """
 

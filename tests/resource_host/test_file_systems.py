@@ -18,6 +18,7 @@ import pytest
 from in_soak import variant
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 
+from quorate import _compat
 from quorate.adapters import file_systems
 from quorate.adapters.hidden_holders import list_suspected_holders
 from quorate.files.mounts import find_containing_mount, mounts_of_device
@@ -356,7 +357,7 @@ def test_unused_file_system_is_unmounted_before_its_end_is_proven(disk: tuple[st
     device, number = disk[0], file_systems.device_number(disk[0])
     mount("--mkdir", device, tmp_path / "data")
     handle = file_systems.fork_device_release(device, number)
-    ending = os.waitid(os.P_PIDFD, handle, os.WEXITED)
+    ending = os.waitid(_compat.P_PIDFD, handle, os.WEXITED)
     os.close(handle)
     assert ending is not None
     assert (ending.si_status, file_systems.is_released(device)) == (0, True)
@@ -413,7 +414,7 @@ def test_process_that_ends_a_file_system_ends_after_an_unexpected_error() -> Non
         handle = file_systems.fork_device_release("no path\0", 0)
     except ValueError:
         os._exit(77)  # only the new process comes here, and would run the other tests too
-    result = os.waitid(os.P_PIDFD, handle, os.WEXITED)
+    result = os.waitid(_compat.P_PIDFD, handle, os.WEXITED)
     os.close(handle)
     assert result is not None
     assert result.si_status == 1
@@ -455,7 +456,7 @@ def test_sentinel_removes_the_mount_copy_of_a_user_and_only_names_that_of_root(
     with waiting(*AS_NOBODY, "unshare", "-Urm", *STUBBORN) as user, waiting("unshare", "-m", *STUBBORN) as root:
         unmount_all(mounts_of_device(device, number))
         handle = file_systems.fork_device_release(device, number)
-        ending = os.waitid(os.P_PIDFD, handle, os.WEXITED)
+        ending = os.waitid(_compat.P_PIDFD, handle, os.WEXITED)
         os.close(handle)
         assert ending is not None
         assert (ending.si_status, user.wait(10), root.poll()) == (1, -signal.SIGKILL, None)

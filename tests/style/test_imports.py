@@ -20,6 +20,7 @@ import quorate
 
 HOMES = {
     "cryptography": ["adapters.passwords", "adapters.pki", "adapters.encryption", "certificates"],
+    "google": ["adapters.etcd.protobuf"],
     "h11": ["adapters.http_connection", "resource_host.facilities.program_http"],
     "h2": ["adapters.etcd.http2"],
     "httpx2": ["runtime.http_clients"],
@@ -77,7 +78,7 @@ SENTINEL = [
 ]
 """The modules of the sentinel (design section 2). Their own imports also belong to it."""
 
-HEAVY = ["asyncio", *HOMES]
+HEAVY = ["asyncio", *sorted(HOMES.keys() - {"msgspec"})]
 
 
 @pytest.fixture(scope="module")
@@ -126,6 +127,20 @@ def test_loading_the_sentinel_loads_no_large_library(graph: grimp.ImportGraph) -
     program = f"import {', '.join(sentinel_modules(graph))}; import sys; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True).stdout.split()
     assert not set(loaded) & set(HEAVY)
+
+
+def test_sentinel_loads_no_module_for_its_first_messages() -> None:
+    """It must not wait for a disk, and an upgrade may have removed the files."""
+    program = """
+import sys, quorate.node.sentinel.sentinel
+from quorate.wire import handles, sentinel_channel as channel
+before = set(sys.modules)
+for message in (channel.SentinelDesiredState(1), channel.SetPeerAddresses({1: {}}, {}), channel.RunProcess("a", ())):
+    channel.decode(channel.encode(message))
+handles.decode(handles.encode(handles.Release(1, "h", "r", handles.ProcessHandle(1, 2))))
+print(*set(sys.modules) - before)
+"""
+    assert subprocess.check_output([sys.executable, "-c", program], text=True).split() == []
 
 
 def test_loading_the_daemon_loads_no_library_that_it_needs_later_or_never() -> None:

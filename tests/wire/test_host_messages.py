@@ -71,6 +71,10 @@ def test_handles_messages_are_read_as_sent_and_invalid_lines_are_refused() -> No
         handles.Release(2, "shared", "r", handles.AddressHandle(2, "192.0.2.1", 24)),
         handles.Answer(2, granted=False, detail="no lease"),
     ]
+    assert handles.encode(messages[0]) == (  # as in 1.x, whose resource hosts outlive an upgrade
+        b'{"op":"register","request_id":1,"host":"shared","resource_id":"r",'
+        b'"holding":{"kind":"process","pid":12,"start_time_ticks":34}}\n'
+    )
     splitter = handles.HandleMessageDecoder()
     stream = b"".join(handles.encode(message) for message in messages)
     assert [found for byte in stream for found in splitter.feed(bytes([byte]))] == messages

@@ -7,7 +7,7 @@ A busy ext4 or XFS file system is shut down by ioctl, so that no more I/O reache
 unmounted after the processes that use them are killed.
 
 These functions can block forever on unresponsive storage, so the sentinel (the node's supervisor process) calls them in
-a child process. Standard library only: the sentinel loads this module.
+a child process.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
+from quorate import _compat
 from quorate.adapters.hidden_holders import iter_process_dirs, read_fdinfos, signal_namespace_holders
 from quorate.files.drbd import is_stopped_device
 from quorate.files.mounts import (
@@ -67,10 +68,10 @@ class MountHolder:
     def send(self, signal_number: int) -> None:
         """Signal the process if it still uses the mount. Safe against PID reuse."""
         with contextlib.suppress(ProcessLookupError):
-            handle = os.pidfd_open(self.pid)
+            handle = _compat.pidfd_open(self.pid)
             try:
                 if _uses(Path(f"/proc/{self.pid}"), self.mount_id):
-                    signal.pidfd_send_signal(handle, signal_number)  # noqa: TID251 - it uses the disk
+                    _compat.pidfd_send_signal(handle, signal_number)  # noqa: TID251 - it uses the disk
             finally:
                 os.close(handle)
 
@@ -293,7 +294,7 @@ def fork_device_release(device: str, number: int) -> int:
     child = os.fork()
     if child == 0:
         _release_in_child(device, number, mounts)
-    return os.pidfd_open(child)
+    return _compat.pidfd_open(child)
 
 
 def fork_network_fs_release(source: str) -> int:
@@ -314,7 +315,7 @@ def fork_network_fs_release(source: str) -> int:
             time.sleep(UNMOUNT_RETRY_DELAY_S)
         finally:
             os._exit(1)
-    return os.pidfd_open(child)
+    return _compat.pidfd_open(child)
 
 
 def _kill_and_unmount(mounts: list[Mount], *, force: bool = False) -> None:

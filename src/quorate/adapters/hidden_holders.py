@@ -3,8 +3,6 @@
 Such a process has the file system mounted in another namespace, has a file memory-mapped, or has a file descriptor
 queued in a Unix socket. The kernel does not reveal which file a queued descriptor refers to, so those processes are
 killed only as a last resort.
-
-Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations
@@ -21,6 +19,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from quorate import _compat
 from quorate.files.mounts import is_network_source, mounts_of_device, mounts_of_source
 
 _NS_GET_USERNS: Final = 0xB701
@@ -49,11 +48,11 @@ def signal_namespace_holders(source: str, number: int, signal_number: int) -> li
     named = []
     for process in iter_process_dirs():
         with contextlib.suppress(OSError):  # the process has exited
-            handle = os.pidfd_open(int(process.name))  # first, to guard against PID reuse
+            handle = _compat.pidfd_open(int(process.name))  # first, to guard against PID reuse
             try:
                 if _namespace_owner(process) not in {0, os.geteuid()} and _has_mount(process, source, number):
                     named.append(_describe(process))
-                    signal.pidfd_send_signal(handle, signal_number)  # noqa: TID251 - it uses the disk
+                    _compat.pidfd_send_signal(handle, signal_number)  # noqa: TID251 - it uses the disk
             finally:
                 os.close(handle)
     return named
@@ -83,14 +82,14 @@ def kill_unprivileged_holders(source: str, number: int) -> list[str]:
         }
     for process in found:
         with contextlib.suppress(OSError):
-            handle = os.pidfd_open(int(process.name))
+            handle = _compat.pidfd_open(int(process.name))
             try:
                 if (
                     process.stat().st_uid not in {0, os.geteuid()}
                     and _holding_reason(process, source, number) == chosen
                 ):
                     named.append(f"{_describe(process)} {chosen}")
-                    signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - it uses the disk
+                    _compat.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - it uses the disk
             finally:
                 os.close(handle)
     return named

@@ -5,8 +5,6 @@ only below a unit that systemd has delegated (`Delegate=yes`), or at the root of
 
 In cgroup v2, a cgroup with processes cannot enable controllers for its children. So the Quorate processes that start
 programs run in the leaf cgroup `hosts`, and the programs' cgroups are siblings of that leaf.
-
-Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations

@@ -2,8 +2,6 @@
 
 The device cannot be unmounted until I/O is resumed. But resuming could acknowledge writes that the new primary never
 received. So this module first kills all processes that use the device.
-
-Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations
@@ -18,6 +16,7 @@ import time
 from pathlib import Path
 from typing import Final
 
+from quorate import _compat
 from quorate.adapters.hidden_holders import iter_process_dirs
 from quorate.files import drbd
 
@@ -42,7 +41,7 @@ def fork_drbd_takedown(minor: int) -> int:
             time.sleep(TAKE_DOWN_RETRY_DELAY_S)
         finally:  # otherwise this child would continue as a second sentinel
             os._exit(1)
-    return os.pidfd_open(child)
+    return _compat.pidfd_open(child)
 
 
 def take_down_drbd_device(minor: int) -> None:
@@ -81,13 +80,13 @@ def take_down_drbd_device(minor: int) -> None:
 
 def _drbdsetup(*arguments: str) -> str:
     """Run drbdsetup. Return its error message, or "" on success."""
-    with os.fdopen(os.memfd_create("drbdsetup"), "w+b") as output:
+    with os.fdopen(_compat.memfd_create("drbdsetup"), "w+b") as output:
         outputs = [(os.POSIX_SPAWN_DUP2, output.fileno(), number) for number in (1, 2)]
         pid = os.posix_spawn(drbd.DRBDSETUP, (drbd.DRBDSETUP, *arguments), {}, file_actions=outputs, setsigmask=())  # noqa: TID251 - sentinel
-        with os.fdopen(os.pidfd_open(pid), "rb") as handle, selectors.DefaultSelector() as end:
+        with os.fdopen(_compat.pidfd_open(pid), "rb") as handle, selectors.DefaultSelector() as end:
             end.register(handle, selectors.EVENT_READ)
             if not end.select(DRBDSETUP_TIMEOUT_S):
-                signal.pidfd_send_signal(handle.fileno(), signal.SIGKILL)  # noqa: TID251 - an own child
+                _compat.pidfd_send_signal(handle.fileno(), signal.SIGKILL)  # noqa: TID251 - an own child
         status = os.waitpid(pid, 0)[1]  # no timeout: a late command could take down the next device
         output.seek(0)
         return (" ".join(output.read().decode(errors="replace").split()) or "drbdsetup has failed") if status else ""
@@ -104,10 +103,10 @@ def _kill_users(number: int) -> None:
         if int(process.name) in {1, os.getpid()}:
             continue
         with contextlib.suppress(OSError):  # the process has exited
-            handle = os.pidfd_open(int(process.name))  # first, to guard against PID reuse
+            handle = _compat.pidfd_open(int(process.name))  # first, to guard against PID reuse
             try:
                 if uses_device(process, number):
-                    signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - it uses the disk
+                    _compat.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - it uses the disk
             finally:
                 os.close(handle)
 

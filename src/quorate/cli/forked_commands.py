@@ -18,6 +18,7 @@ import sys
 from pathlib import Path
 from typing import Final, NoReturn
 
+from quorate import _compat
 from quorate.adapters.process import syscalls
 from quorate.cli.main import main as quorate
 from quorate.lab.commands import CommandRequest, ExecutionTarget
@@ -65,7 +66,7 @@ def _serve_request(request: CommandRequest, link: int, output: int, errors: int)
         syscalls.set_parent_death_signal(signal.SIGKILL)
         os.close(link)
         _command(request)
-    ended = os.pidfd_open(command)
+    ended = _compat.pidfd_open(command)
     poller = select.poll()
     poller.register(ended, select.POLLIN)
     poller.register(link, 0)  # `poll` always reports if the caller has closed the connection

@@ -1,7 +1,4 @@
-"""List, freeze and kill the processes of a cgroup v2 (the kernel's admin-guide/cgroup-v2.rst).
-
-Use only the standard library here, because minimal processes such as the lease supervisor import this module.
-"""
+"""List, freeze and kill the processes of a cgroup v2 (the kernel's admin-guide/cgroup-v2.rst)."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Read the state of a DRBD 8.4 device, and locate the marker files that Quorate's DRBD handler reads.
 
-Use only the standard library here, because the lease supervisor (sentinel) imports this module. See decision 0267.
+See decision 0267.
 """
 
 from __future__ import annotations

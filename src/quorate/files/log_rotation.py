@@ -1,7 +1,6 @@
 """Rotate a log file that other processes keep open, like logrotate's `copytruncate`.
 
-The log is copied to `<name>.log.1` and then truncated. Lines written in between are lost. Use only the standard library
-here, because the lease supervisor (sentinel) imports this module.
+The log is copied to `<name>.log.1` and then truncated. Lines written in between are lost.
 """
 
 from __future__ import annotations

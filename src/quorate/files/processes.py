@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Final
 
+from quorate import _compat
 from quorate.files.cgroups import RESOURCE_CGROUP_PREFIX, cgroup_of
 
 _EXITING: Final = 4
@@ -109,10 +110,10 @@ def is_managed(process: Process, sentinel: int) -> bool | None:
 def send_signal(process: Process, number: int) -> None:
     """Send a signal to a process. Safe against PID reuse. May raise OSError."""
     with contextlib.suppress(ProcessLookupError):
-        handle = os.pidfd_open(process.pid)
+        handle = _compat.pidfd_open(process.pid)
         try:
             now = read_process(process.pid)
             if now is not None and (now.start_ticks, now.user) == (process.start_ticks, process.user):
-                signal.pidfd_send_signal(handle, number)  # noqa: TID251 - no file has named this process
+                _compat.pidfd_send_signal(handle, number)  # noqa: TID251 - no file has named this process
         finally:
             os.close(handle)

@@ -5,8 +5,6 @@ cgroup, so that Quorate can kill the unit without systemd. Drop-in names start w
 
 Some units cannot be stopped by killing their processes. For these, a *stop list* file names the units that systemd must
 stop (decision 0207).
-
-Use only the standard library here, because the lease supervisor (sentinel) imports this module.
 """
 
 from __future__ import annotations
@@ -18,6 +16,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
+from quorate import _compat
 from quorate.files.cgroups import cgroup_directory, kill_cgroup_processes
 from quorate.files.paths import create_directory, locate_file, write_file
 from quorate.runtime.process_setup import tool_environment
@@ -159,4 +158,4 @@ def kill_unit_and_forbid_start(unit: str, cgroup: str) -> int:
     if not kill_cgroup_processes(directory):
         return -1
     arguments = shell_command(_KILL_UNTIL_REMOVED, str(directory))
-    return os.pidfd_open(os.posix_spawn("/bin/sh", arguments, {"PATH": os.defpath}))  # noqa: TID251 - for the sentinel
+    return _compat.pidfd_open(os.posix_spawn("/bin/sh", arguments, {"PATH": os.defpath}))  # noqa: TID251 - for the sentinel

@@ -2,8 +2,6 @@
 
 An unprivileged user may own a directory above the mount point, and swap it for a symlink at any time. So the parent
 directory is opened and verified, and no symlink is followed from there.
-
-Use only the standard library here, because the lease supervisor (sentinel) imports this module.
 """
 
 from __future__ import annotations

@@ -5,12 +5,12 @@ from __future__ import annotations
 import itertools
 import re
 from collections import Counter
-from collections.abc import Callable
 from typing import Final
 
 from quorate.importers.report import ImportReport, SourceItem
 from quorate.model.base import MutableState, field
 from quorate.model.problems import warning
+from quorate.model.resources.dependency import transitive_closure
 from quorate.schema.checks import CheckSettings
 from quorate.schema.configuration import GroupEntry, ResourceEntry, Settings
 
@@ -164,17 +164,6 @@ class DraftConfiguration(MutableState):
         return GroupEntry(
             settings=settings, resources=resources, depends_on=" and ".join(f"[{other}]" for other in waits_for)
         )
-
-
-def transitive_closure(start: str, following: Callable[[str], list[str]]) -> set[str]:
-    """Return `start` and all names that are transitively reachable from it."""
-    waiting, seen = [start], set[str]()
-    while waiting:
-        at = waiting.pop()
-        if at not in seen:
-            seen.add(at)
-            waiting += following(at)
-    return seen
 
 
 def sanitize_name(name: str) -> str:

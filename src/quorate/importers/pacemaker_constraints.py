@@ -7,10 +7,11 @@ from typing import NamedTuple
 
 from quorate.importers.cib_tree import CibElement
 from quorate.importers.cib_values import SCORE_INFINITY, TRUE_VALUES, parse_bool, parse_score
-from quorate.importers.drafts import DraftConfiguration, NameAllocator, transitive_closure
+from quorate.importers.drafts import DraftConfiguration, NameAllocator
 from quorate.importers.pacemaker_resources import PRIMARY_ROLES
 from quorate.model.base import LocalValue
 from quorate.model.problems import quote_name, warning
+from quorate.model.resources.dependency import transitive_closure
 
 
 class ConvertedResource(LocalValue):

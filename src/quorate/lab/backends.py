@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Protocol
 
+from quorate import _compat
 from quorate.adapters.process.proc import process_state
 from quorate.lab import commands
 from quorate.lab.plan import Machine
@@ -225,10 +226,10 @@ def kill(pids: Iterable[int]) -> None:
     handles = []
     for pid in pids:
         with contextlib.suppress(ProcessLookupError):
-            handles.append(os.pidfd_open(pid))
+            handles.append(_compat.pidfd_open(pid))
     for handle in handles:
         with contextlib.suppress(ProcessLookupError):
-            signal.pidfd_send_signal(handle, signal.SIGKILL)
+            _compat.pidfd_send_signal(handle, signal.SIGKILL)
     deadline_s = time.monotonic() + SIGNAL_TIMEOUT_S
     for handle in handles:
         select.select([handle], [], [], max(0.0, deadline_s - time.monotonic()))

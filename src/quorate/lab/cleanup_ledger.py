@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from quorate import _compat
 from quorate.adapters.process.proc import stat_fields
 from quorate.lab import cgroup
 
@@ -50,10 +51,10 @@ class ProcessIdentity:
     def kill(self) -> None:
         """Kill the process and wait until it has exited."""
         with contextlib.suppress(ProcessLookupError):
-            handle = os.pidfd_open(self.pid)
+            handle = _compat.pidfd_open(self.pid)
             try:
                 if self.alive:  # checked after opening, so that the pidfd is certainly this process's
-                    signal.pidfd_send_signal(handle, signal.SIGKILL)
+                    _compat.pidfd_send_signal(handle, signal.SIGKILL)
                     select.select([handle], [], [], KILL_WAIT_TIMEOUT_S)
             finally:
                 os.close(handle)

@@ -14,6 +14,7 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from typing import BinaryIO, Final
 
+from quorate import _compat
 from quorate.model.base import Value, encode
 from quorate.runtime.command_lines import python_module_argv
 
@@ -61,7 +62,7 @@ def run(
 
 
 def _file(name: str) -> BinaryIO:
-    return os.fdopen(os.memfd_create(name), "r+b")
+    return os.fdopen(_compat.memfd_create(name), "r+b")
 
 
 def _written(file: BinaryIO) -> bytes:

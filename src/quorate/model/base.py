@@ -27,7 +27,7 @@ class Value(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 class LocalValue(msgspec.Struct, frozen=True):
     """Base class of frozen values that stay in one process and are never serialized.
 
-    A subclass is much faster to define than a dataclass. Code that is restricted to the standard library uses
+    A subclass is much faster to define than a dataclass. The process helper cannot load this module, and uses
     dataclasses instead (decision 0201).
     """
 

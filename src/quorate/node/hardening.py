@@ -1,6 +1,6 @@
 """Protect the sentinel (the node's supervisor process) from running out of memory, CPU time and file descriptors.
 
-This module also provides the sentinel's logging and single-instance lock. It uses only the standard library.
+This module also provides the sentinel's logging and single-instance lock.
 """
 
 from __future__ import annotations

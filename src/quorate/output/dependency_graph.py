@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
+from quorate.model.resources.dependency import transitive_closure
 from quorate.model.resources.workload import DisplayResourceState
 from quorate.model.text.formatting import humanize_identifier, printable_text
 from quorate.schema.dependencies import DependencyView, GroupDependencies
@@ -59,11 +60,7 @@ def _connected(members: Mapping[str, DependencyView], about: str) -> dict[str, D
             if other in linked:
                 linked[name].add(other)
                 linked[other].add(name)
-    kept, waiting = {about}, [about]
-    while waiting:
-        new = linked[waiting.pop()] - kept
-        kept |= new
-        waiting += new
+    kept = transitive_closure(about, linked.__getitem__)
     return {name: one for name, one in members.items() if name in kept}
 
 

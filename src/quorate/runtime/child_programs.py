@@ -19,6 +19,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from typing import IO, TYPE_CHECKING, Final, Literal
 
+from quorate import _compat
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.process_setup import tool_environment, wrapper_argv
 
@@ -138,7 +139,7 @@ class _Run:
         for number, pipe in self._pipes.items():
             os.set_blocking(number, False)
             self.events.register(number, select.EPOLLOUT if pipe is process.stdin else select.EPOLLIN)
-        self._handle = os.pidfd_open(process.pid)
+        self._handle = _compat.pidfd_open(process.pid)
         owned.callback(os.close, self._handle)
         self.events.register(self._handle, select.EPOLLIN)
 

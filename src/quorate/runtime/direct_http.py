@@ -1,37 +1,39 @@
-"""A minimal HTTP/1.1 client for requests to a node (docs/decisions/0239).
+"""A blocking HTTP client for one server, on `http.client` (docs/decisions/0410).
 
-Every CLI command sends such a request, and importing an HTTP or TLS library would take much of its run time.
+It adds what that module lacks: a deadline for the whole response, and errors that say whether the request was sent.
 """
 
 from __future__ import annotations
 
 import contextlib
 import io
-import re
 import select
 import socket
+import ssl
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final
+from http.client import HTTPConnection, HTTPException, HTTPResponse, RemoteDisconnected
+from typing import TYPE_CHECKING, Final, cast
 from urllib.parse import urlencode, urlsplit
 
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.http_requests import HttpRequest, HttpResponse, NoResponse, SocketOptions, should_read_more
 from quorate.runtime.overriding import override
+from quorate.runtime.tls_socket import patch_socket_leak
 
 if TYPE_CHECKING:
-    import ssl
-
     from _typeshed import WriteableBuffer
 
 READ_CHUNK_BYTES: Final = 1 << 16
-MAX_HEADERS: Final = 100
 KEEPALIVE_TIMEOUT_S: Final = 4.0
 """Maximum idle time of a reused connection. The server could close an older one just as a request is sent."""
 
 
 class _Reader(io.RawIOBase):
+    """Reads a socket until a deadline. `HTTPResponse` gets it instead of the socket."""
+
     def __init__(self, connection: socket.socket, read_timeout_s: float, deadline_s: float) -> None:
         self._connection, self._read_timeout_s, self._deadline_s = connection, read_timeout_s, deadline_s
+        self.is_at_end = False
 
     @override
     def readable(self) -> bool:
@@ -42,53 +44,12 @@ class _Reader(io.RawIOBase):
         if (left_s := min(self._read_timeout_s, self._deadline_s - boot_time_s())) <= 0:
             raise TimeoutError("timed out")
         self._connection.settimeout(left_s)
-        return self._connection.recv_into(buffer)
+        size = self._connection.recv_into(buffer)
+        self.is_at_end = not size
+        return size
 
-
-class _Response:
-    """A response whose headers have been read. All methods raise ValueError if it is malformed or truncated."""
-
-    def __init__(self, reader: _Reader) -> None:
-        self._file = io.BufferedReader(reader)
-        self.status = int(self._line(r"HTTP/1\.[01] ([2-5][0-9][0-9])( .*)?"))
-        self._headers = self._read_headers()
-        self.leaves_connection_usable = False
-
-    def chunks(self) -> Iterator[bytes]:
-        """Yield the chunks of the body as they arrive."""
-        if self._headers.get("transfer-encoding") == "chunked":
-            while size := int(self._line(r"([0-9a-fA-F]+)(;.*)?"), 16):
-                yield from self._exactly(size)
-                self._line("()")
-            self._read_headers()
-        elif "content-length" in self._headers:
-            yield from self._exactly(int(self._headers["content-length"]))
-        elif self.status not in {204, 304}:
-            yield from iter(lambda: self._file.read1(READ_CHUNK_BYTES), b"")
-            return
-        self.leaves_connection_usable = "close" not in self._headers.get("connection", "")
-
-    def _exactly(self, size: int) -> Iterator[bytes]:
-        while size:
-            if size < 0 or not (part := self._file.read1(min(size, READ_CHUNK_BYTES))):
-                raise ValueError("the response is incomplete")
-            size -= len(part)
-            yield part
-
-    def _read_headers(self) -> dict[str, str]:
-        headers: dict[str, str] = {}
-        for _ in range(MAX_HEADERS):
-            if not (line := self._line("(.*)")):
-                return headers
-            name, _, value = line.lower().partition(":")
-            headers[name] = value.strip()
-        raise ValueError("the response has too many headers")
-
-    def _line(self, pattern: str) -> str:
-        line = self._file.readline(READ_CHUNK_BYTES).decode("latin-1")
-        if (found := re.fullmatch(pattern + r"\r\n", line)) is None:
-            raise ValueError("the response is not valid HTTP" if line else "the server has closed the connection")
-        return found[1]
+    def makefile(self, _mode: str) -> io.BufferedReader:
+        return io.BufferedReader(self)
 
 
 class DirectHttpClient:
@@ -123,9 +84,9 @@ class DirectHttpClient:
             with _translate_errors(was_sent=True):
                 connection.settimeout(read_timeout_s)
                 _write(connection, request)
-                response = _Response(_Reader(connection, read_timeout_s, deadline_s))
-                yield response.status, response.chunks()
-                is_kept = response.leaves_connection_usable
+                response = _read_head(_Reader(connection, read_timeout_s, deadline_s))
+                yield response.status, _chunks(response)
+                is_kept = not response.will_close and (response.isclosed() if response.chunked else not response.length)
         finally:
             if is_kept:
                 self._unused.append((connection, boot_time_s()))
@@ -156,8 +117,6 @@ class DirectHttpClient:
                 for option in ((socket.IPPROTO_TCP, socket.TCP_NODELAY, 1), *self._options):
                     connection.setsockopt(*option)
                 if url.scheme == "https":
-                    from quorate.runtime.tls_socket import patch_socket_leak
-
                     assert self._tls is not None
                     name = request.server_name or url.hostname
                     connection = patch_socket_leak(self._tls).wrap_socket(connection, server_hostname=name)
@@ -168,17 +127,32 @@ class DirectHttpClient:
 def _write(connection: socket.socket, request: HttpRequest) -> None:
     url = urlsplit(request.url)
     query = "&".join(filter(None, (url.query, urlencode(request.query or {}))))
-    target, body = (url.path or "/") + f"?{query}" * bool(query), request.body or b""
-    headers = {"Host": url.netloc, "Accept-Encoding": "identity", "Content-Length": len(body), **request.headers}
-    lines = [f"{request.method} {target} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items())]
-    if not all(line.isprintable() for line in lines):
-        raise ValueError("the request contains a control character")
+    target, headers = (url.path or "/") + f"?{query}" * bool(query), {"Host": url.netloc, **request.headers}
+    writer = HTTPConnection(url.netloc)
+    writer.sock = connection
     try:
-        connection.sendall("\r\n".join((*lines, "", "")).encode("ascii") + body)
+        writer.request(request.method, target, request.body or b"", headers)
     except TimeoutError:
         raise
     except OSError:
         return  # a server that refuses a large request says why, and then closes the connection
+
+
+def _read_head(reader: _Reader) -> HTTPResponse:
+    response = HTTPResponse(cast("socket.socket", reader))
+    with contextlib.suppress(RemoteDisconnected):
+        response.begin()
+    if reader.is_at_end:  # `begin` takes the end of the connection for the end of the headers
+        raise ValueError("the server has closed the connection")
+    if response.length is None and not response.chunked and response.getheader("content-length"):
+        raise ValueError("the response has an invalid length")
+    return response
+
+
+def _chunks(response: HTTPResponse) -> Iterator[bytes]:
+    yield from iter(lambda: response.read1(READ_CHUNK_BYTES), b"")
+    if response.length:  # `read1` takes the end of the connection for the end of the body
+        raise ValueError("the response is incomplete")
 
 
 @contextlib.contextmanager
@@ -188,3 +162,5 @@ def _translate_errors(*, was_sent: bool) -> Iterator[None]:
     except (OSError, ValueError) as problem:
         is_late = isinstance(problem, TimeoutError)
         raise NoResponse(str(problem) or "no response", was_sent=was_sent, timed_out=is_late) from problem
+    except HTTPException as problem:  # its text can be a whole line of the server
+        raise NoResponse("the response is incomplete, or not valid HTTP", was_sent=was_sent) from problem

@@ -1,8 +1,7 @@
 """Encode and decode the parts of netlink messages that all families share (netlink(7)).
 
 A message is a 16-byte header and a body. An attribute is length, type and value, padded to four bytes.
-`adapters.kernel` has the family-specific parts. The node's supervisor process (the sentinel) loads this module, so use
-only the standard library.
+`adapters.kernel` has the family-specific parts.
 """
 
 from __future__ import annotations

@@ -5,8 +5,6 @@ resources. The daemon's children run at normal priority, except those that a fai
 
 Priorities are nice values, so even a busy daemon leaves CPU time for resources. The nice value is also set on the
 process's autogroup, because Linux divides CPU time between autogroups first.
-
-The node's supervisor process (the sentinel) loads this module, so use only the standard library.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Load shell scripts, which are kept in separate files for shellcheck (decision 0309).
-
-The node's supervisor process (the sentinel) loads this module, so use only the standard library.
-"""
+"""Load shell scripts, which are kept in separate files for shellcheck (decision 0309)."""
 
 from __future__ import annotations
 

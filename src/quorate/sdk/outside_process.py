@@ -13,6 +13,7 @@ import select
 import signal
 from typing import Final
 
+from quorate import _compat
 from quorate.sdk.resource_type import ResourceFailed
 
 CHECK_INTERVAL_S: Final = 0.05
@@ -25,7 +26,7 @@ class OutsideProcess:
     def __init__(self, pid: int, program: str) -> None:
         """Open a pidfd. `program` is the name for messages. Raise OSError or OverflowError for an unknown PID."""
         self.pid, self.program = pid, program
-        self._pidfd = os.pidfd_open(pid)
+        self._pidfd = _compat.pidfd_open(pid)
 
     def close(self) -> None:
         """Close the pidfd."""
@@ -38,7 +39,7 @@ class OutsideProcess:
         """
         try:
             for number, timeout_s in ((stop_signal, grace_s), (signal.SIGKILL, KILL_TIMEOUT_S)):
-                signal.pidfd_send_signal(self._pidfd, number)  # noqa: TID251 - see above
+                _compat.pidfd_send_signal(self._pidfd, number)  # noqa: TID251 - see above
                 if await self._wait_for_exit(timeout_s):
                     return
         except ProcessLookupError:

@@ -6,37 +6,35 @@ requests are idempotent, and each gets one `Answer`. Messages are JSON lines on 
 
 A process handle names the init process of a PID namespace, so SIGKILL kills the whole namespace. To guard against PID
 reuse, open a pidfd, check the process's start time, and then signal through the pidfd.
-
-The sentinel loads this module, so use only the standard library.
 """
 
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, dataclass
-from typing import Final
+from typing import Final, cast
+
+import msgspec
+
+from quorate.model.base import DECODING_ERRORS, prepare_for_decoding
 
 MAX_LINE_BYTES: Final = 4096
 """Maximum line length. The longest valid line has about 300 bytes."""
 
 
-@dataclass(frozen=True, slots=True)
-class ProcessHandle:
+class ProcessHandle(msgspec.Struct, frozen=True, tag_field="kind", tag="process"):
     """Identifies a resource's PID namespace by its init process, which is killed if the node's lease expires."""
 
     pid: int
     start_time_ticks: int
 
 
-@dataclass(frozen=True, slots=True)
-class CgroupHandle:
+class CgroupHandle(msgspec.Struct, frozen=True, tag_field="kind", tag="control_group"):
     """Identifies the cgroup of a resource's processes, which are killed if the node's lease expires."""
 
     folder: str
 
 
-@dataclass(frozen=True, slots=True)
-class AddressHandle:
+class AddressHandle(msgspec.Struct, frozen=True, tag_field="kind", tag="address"):
     """Identifies a resource's IP address on an interface. The address is removed if the node's lease expires."""
 
     interface_index: int
@@ -44,8 +42,7 @@ class AddressHandle:
     prefix_length: int
 
 
-@dataclass(frozen=True, slots=True)
-class UnitHandle:
+class UnitHandle(msgspec.Struct, frozen=True, tag_field="kind", tag="unit"):
     """Identifies a resource's systemd unit, which is killed and kept from restarting if the lease expires."""
 
     unit: str
@@ -54,8 +51,7 @@ class UnitHandle:
     """True if the unit has started, and systemd would not kill it while it is frozen."""
 
 
-@dataclass(frozen=True, slots=True)
-class FileSystemHandle:
+class FileSystemHandle(msgspec.Struct, frozen=True, tag_field="kind", tag="file_system"):
     """Identifies a file system on a block device, to which all writes are blocked if the lease expires.
 
     `device` is the path of the device, and `number` is its `st_rdev`.
@@ -65,22 +61,19 @@ class FileSystemHandle:
     number: int
 
 
-@dataclass(frozen=True, slots=True)
-class NetworkFileSystemHandle:
+class NetworkFileSystemHandle(msgspec.Struct, frozen=True, tag_field="kind", tag="network_file_system"):
     """Identifies a network mount, such as server:/export, which is force-unmounted if the lease expires."""
 
     source: str
 
 
-@dataclass(frozen=True, slots=True)
-class ReplicatedDiskHandle:
+class ReplicatedDiskHandle(msgspec.Struct, frozen=True, tag_field="kind", tag="replicated_disk"):
     """Identifies a DRBD device, which is disconnected and detached if the node's lease expires."""
 
     minor: int
 
 
-@dataclass(frozen=True, slots=True)
-class OtherHandle:
+class OtherHandle(msgspec.Struct, frozen=True, tag_field="kind", tag="other"):
     """Identifies a resource that killing cannot clean up, for example an OCF agent that has added routes."""
 
     resource: str
@@ -98,8 +91,7 @@ Handle = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class Register:
+class Register(msgspec.Struct, frozen=True, tag_field="op", tag="register"):
     """Asks the node's supervisor for permission to start a process or add an address under the lease."""
 
     request_id: int
@@ -108,8 +100,7 @@ class Register:
     holding: Handle
 
 
-@dataclass(frozen=True, slots=True)
-class Release:
+class Release(msgspec.Struct, frozen=True, tag_field="op", tag="release"):
     """Tells the node's supervisor that a registered process has exited, or a registered address was removed."""
 
     request_id: int
@@ -118,8 +109,7 @@ class Release:
     holding: Handle
 
 
-@dataclass(frozen=True, slots=True)
-class Answer:
+class Answer(msgspec.Struct, frozen=True, tag_field="op", tag="answer"):
     """The response to `Register` or `Release`. If not `granted`, `detail` gives the reason, such as no lease."""
 
     request_id: int
@@ -128,100 +118,37 @@ class Answer:
 
 
 HandleMessage = Register | Release | Answer
+prepare_for_decoding(Register)  # with all handles, while the process loads
 
 
 class BadHandleMessage(Exception):
     """Raised if a received line violates the protocol. The connection must be closed."""
 
 
-def handle_to_json(holding: Handle) -> dict[str, object]:
-    """Convert a handle to a JSON object. A handle identifies a resource's process, address or mount."""
-    match holding:
-        case ProcessHandle():
-            return {"kind": "process", **asdict(holding)}
-        case CgroupHandle():
-            return {"kind": "control_group", **asdict(holding)}
-        case AddressHandle():
-            return {"kind": "address", **asdict(holding)}
-        case UnitHandle():
-            return {"kind": "unit", **asdict(holding)}
-        case FileSystemHandle():
-            return {"kind": "file_system", **asdict(holding)}
-        case NetworkFileSystemHandle():
-            return {"kind": "network_file_system", **asdict(holding)}
-        case ReplicatedDiskHandle():
-            return {"kind": "replicated_disk", **asdict(holding)}
-        case OtherHandle():
-            return {"kind": "other", **asdict(holding)}
+def handle_to_json(holding: Handle) -> object:
+    """Convert a handle to a JSON object."""
+    return msgspec.to_builtins(holding)
 
 
 def handle_from_json(value: object) -> Handle:
     """Parse the output of `handle_to_json`. May raise BadHandleMessage."""
-    match value:
-        case {"kind": "process", "pid": int(pid), "start_time_ticks": int(ticks)}:
-            return ProcessHandle(pid, ticks)
-        case {
-            "kind": "address",
-            "interface_index": int(index),
-            "address": str(address),
-            "prefix_length": int(prefix_length),
-        }:
-            return AddressHandle(index, address, prefix_length)
-        case {"kind": "control_group", "folder": str(directory)}:
-            return CgroupHandle(directory)
-        case {"kind": "unit", "unit": str(unit), "control_group": str(cgroup), **more}:
-            return UnitHandle(unit, cgroup, more.get("may_freeze") is True)
-        case {"kind": "file_system", "device": str(device), "number": int(number)}:
-            return FileSystemHandle(device, number)
-        case {"kind": "network_file_system", "source": str(source)}:
-            return NetworkFileSystemHandle(source)
-        case {"kind": "replicated_disk", "minor": int(minor)}:
-            return ReplicatedDiskHandle(minor)
-        case {"kind": "other", "resource": str(resource)}:
-            return OtherHandle(resource)
-        case _:
-            raise BadHandleMessage(f"not a holding: {value!r}")
+    try:
+        return cast("Handle", msgspec.convert(value, Handle))
+    except DECODING_ERRORS as problem:
+        raise BadHandleMessage(str(problem)) from problem
 
 
 def encode(message: HandleMessage) -> bytes:
     """Return a message as one line of JSON."""
-    return json.dumps(_to_json(message), separators=(",", ":")).encode() + b"\n"
-
-
-def _to_json(message: HandleMessage) -> dict[str, object]:
-    match message:
-        case Answer():
-            return {"op": "answer", **asdict(message)}
-        case Register() | Release():
-            return {
-                "op": "register" if isinstance(message, Register) else "release",
-                "request_id": message.request_id,
-                "host": message.host,
-                "resource_id": message.resource_id,
-                "holding": handle_to_json(message.holding),
-            }
+    return json.dumps(msgspec.to_builtins(message), separators=(",", ":")).encode() + b"\n"
 
 
 def decode(line: bytes) -> HandleMessage:
     """Return the message in a line of JSON. May raise BadHandleMessage."""
     try:
-        value = json.loads(line)
-    except (ValueError, RecursionError) as problem:
+        return cast("HandleMessage", msgspec.convert(json.loads(line), HandleMessage))
+    except DECODING_ERRORS as problem:
         raise BadHandleMessage(str(problem)) from problem
-    match value:
-        case {"op": "answer", "request_id": int(request_id), "granted": bool(granted), "detail": str(detail)}:
-            return Answer(request_id, granted, detail)
-        case {
-            "op": "register" | "release" as operation,
-            "request_id": int(request_id),
-            "host": str(host),
-            "resource_id": str(resource_id),
-            "holding": holding,
-        }:
-            kind = Register if operation == "register" else Release
-            return kind(request_id, host, resource_id, handle_from_json(holding))
-        case _:
-            raise BadHandleMessage(f"not a message: {value!r}")
 
 
 class HandleMessageDecoder:

@@ -1,20 +1,16 @@
 """Encode heartbeats as authenticated datagrams, and verify and decode them (design §4).
 
 A datagram consists of a version, a MAC (16-byte keyed BLAKE2s, RFC 7693), and the JSON message that the MAC covers.
-Replay protection is in `core.network.sessions`. The node's supervisor process (the sentinel) loads this module, so use
-only the standard library.
+Replay protection is in `core.network.sessions`.
 """
 
 from __future__ import annotations
 
 import json
 import math
-
-# Do not import hashlib and hmac here, but the modules that they use. The modules hashlib and hmac load OpenSSL, which
-# takes 3.7 MB of the sentinel's 20 MB (measured, decision 0020).
-from _blake2 import blake2s
-from _operator import _compare_digest as same_in_constant_time
 from functools import lru_cache
+from hashlib import blake2s
+from hmac import compare_digest
 from typing import Final, NamedTuple
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
@@ -125,7 +121,7 @@ def decode_frame(datagram: bytes, key: bytes) -> Frame:
     data = datagram[start:]
     if datagram[: len(PROTOCOL_VERSION)] != PROTOCOL_VERSION:
         raise BadDatagram("unknown version")
-    if not same_in_constant_time(datagram[len(PROTOCOL_VERSION) : start], _mac(data, key)):
+    if not compare_digest(datagram[len(PROTOCOL_VERSION) : start], _mac(data, key)):
         raise BadDatagram("not authentic")
     try:
         return _frame(data.rstrip(b" "))

@@ -1,7 +1,4 @@
-"""Name prefixes of resource hosts, the processes that run resource types. A prefix shows a host's purpose.
-
-The node's supervisor process (the sentinel) loads this module, so use only the standard library.
-"""
+"""Name prefixes of resource hosts, the processes that run resource types. A prefix shows a host's purpose."""
 
 from __future__ import annotations
 

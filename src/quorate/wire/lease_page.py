@@ -4,8 +4,7 @@ The page has two slots, each with a sequence number, a `Lease` and an XOR checks
 slot, and a reader uses the newest slot with a valid checksum. So readers never block, and still see the previous value
 if the writer is killed midway.
 
-The writer is the sentinel, the node's supervisor process, so use only the standard library here. The file is never
-replaced, so readers can keep their mappings when the sentinel restarts.
+The sentinel is the writer. The file is never replaced, so readers can keep their mappings when the sentinel restarts.
 """
 
 from __future__ import annotations

@@ -3,8 +3,6 @@
 The node issues a *permit*: a nonce and its MAC under the heartbeat key. The machine sends the permit and a payload, and
 the node echoes only the payload. A reply is shorter than its request and is never a valid request, which rules out
 amplification attacks and loops. Rotating the heartbeat keys invalidates the permit.
-
-The node's supervisor process (the sentinel) loads this module, so use only the standard library.
 """
 
 from __future__ import annotations

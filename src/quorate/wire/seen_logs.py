@@ -1,6 +1,6 @@
 """The file that records the last known Raft log position of each node's etcd member (decision 0130).
 
-The daemon writes the file. The node's supervisor process imports this module, so use only the standard library.
+The daemon writes the file.
 """
 
 from __future__ import annotations

@@ -1,30 +1,30 @@
 """The JSON-lines protocol between a node's daemon and its sentinel, the supervisor that enforces the lease.
 
 The sentinel listens, and the daemon connects. The sentinel first sends a `SentinelReport`, so that a restarted daemon
-learns the current state (design §2). `core.authority.messages` defines further messages. The sentinel loads this
-module, so use only the standard library.
+learns the current state (design §2). `core.authority.messages` defines further messages.
+
+msgspec checks and builds the messages. The text is Python's JSON, which also has infinite numbers and lone surrogates.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import Any, Final, Protocol
+from typing import Final, Protocol, get_args
+
+import msgspec
 
 from quorate.core.authority.messages import (
-    GroupSuspendLimit,
-    InDoubtTransaction,
-    Peer,
     PeerObservation,
     RenewLease,
     SentinelDesiredState,
     SentinelReport,
     SuspendLimits,
 )
-from quorate.core.authority.timings import LeaseTimes, Timings
+from quorate.core.authority.timings import Timings
 from quorate.core.network.paths import PathState
+from quorate.model.base import DECODING_ERRORS, prepare_for_decoding
 from quorate.model.quorum.member_log import RaftLogPosition
 
 PEER_CACHE_SIZE = 128
@@ -71,8 +71,7 @@ class NetworkPathsReport:
     duplicate_nodes: tuple[int, ...] = ()
     """Node numbers that two machines both claim."""
     stalled_services: tuple[int, ...] = ()
-    """Nodes whose daemons have stalled. Not in `SentinelReport`, where the previous daemon would reject it during an
-    upgrade."""
+    """Nodes whose daemons have stalled. Not in `SentinelReport`, where a daemon of 1.x would reject it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -272,121 +271,31 @@ def _text_of_heard(one: PeerObservation) -> str:
     return json.dumps(one)
 
 
-def _peers(raw: list[list[Any]]) -> tuple[Peer, ...]:
-    return tuple(Peer(*peer) for peer in raw)
-
-
-def _unsettled(raw: list[dict[str, Any]]) -> tuple[InDoubtTransaction, ...]:
-    return tuple(InDoubtTransaction(**{**item, "peer": Peer(*item["peer"])}) for item in raw)
-
-
-def _order(raw: dict[str, Any]) -> SentinelDesiredState:
-    names = ("acknowledge", "admitting", "required", "watched", "members", "may_rest")
-    lists = {name: _peers(raw[name]) for name in names}
-    times = None if raw["lease_times"] is None else LeaseTimes(*map(float, raw["lease_times"]))
-    return SentinelDesiredState(**{**raw, **lists, "unsettled": _unsettled(raw["unsettled"]), "lease_times": times})
+# Analyze the classes while the process loads, and not when the first message of a failover arrives.
+_KINDS: Final = {message_tag(kind): prepare_for_decoding(kind) for kind in get_args(ToSentinel | ToDaemon)}
+_EXACT: Final = (SentinelDesiredState, RenewLease)
+"""The lease depends on these messages, so the sentinel neither ignores a field nor assumes one."""
 
 
 @lru_cache(maxsize=PEER_CACHE_SIZE)
 def _heard(text: str) -> PeerObservation:
-    one = PeerObservation(*json.loads(text))
-    return one._replace(
-        peer=Peer(*one.peer),
-        heard=tuple(one.heard),
-        mutual=tuple(one.mutual),
-        log=_log(one.log),
-        seen_log=_log(one.seen_log),
-    )
-
-
-def _log(raw: Sequence[Any] | None) -> RaftLogPosition | None:
-    return None if raw is None else RaftLogPosition(*raw)
-
-
-def _path(raw: list[Any]) -> PathState:
-    one = PathState(*raw)
-    return one._replace(history=tuple((int(serial), int(ago)) for serial, ago in one.history))
-
-
-def _report(raw: dict[str, Any]) -> SentinelReport:
-    return SentinelReport(
-        **{
-            **raw,
-            "heard": tuple(map(_heard, raw["heard"])),
-            "silent": _peers(raw["silent"]),
-            "unsettled": _unsettled(raw["unsettled"]),
-            "order": _order(raw["order"]) if raw["order"] is not None else None,
-            "suspended": None if raw["suspended"] is None else tuple(raw["suspended"]),
-        }
-    )
-
-
-def _suspend_limits(raw: dict[str, Any]) -> SuspendLimits:
-    groups = (GroupSuspendLimit(str(one), float(max_s), tuple(map(str, own))) for one, max_s, own in raw["groups"])
-    return SuspendLimits(tuple(groups))
-
-
-def _peer_addresses(raw: dict[str, Any]) -> SetPeerAddresses:
-    return SetPeerAddresses(
-        {int(node): dict(where) for node, where in raw["addresses"].items()},
-        {int(node): str(where) for node, where in raw["fabric"].items()},
-        {str(network): int(metric) for network, metric in raw["metrics"].items()},
-        int(raw["history_length"]),
-    )
-
-
-def _pace(raw: dict[str, Any]) -> SetHeartbeatTimings:
-    return SetHeartbeatTimings(
-        Timings(**{name: float(seconds) for name, seconds in raw["timings"].items()}),
-        {int(node): (float(beat), float(silence)) for node, (beat, silence) in raw.get("peers", {}).items()},
-    )
-
-
-def _paths(raw: dict[str, Any]) -> NetworkPathsReport:
-    stalled = tuple(raw.get("stalled_services", ()))
-    return NetworkPathsReport(tuple(_path(path) for path in raw["paths"]), tuple(raw["duplicate_nodes"]), stalled)
-
-
-def _processes(raw: dict[str, Any]) -> ProcessListReport:
-    running = {str(name): int(pid) for name, pid in raw["running"].items()}
-    return ProcessListReport(running, str(raw["request"]), str(raw["cannot_suspend"]))
-
-
-_DECODERS: Final[dict[str, Callable[[dict[str, Any]], ToSentinel | ToDaemon]]] = {
-    "Order": _order,
-    "Report": _report,
-    "Renewal": lambda raw: RenewLease(**raw),
-    "SuspendLimits": _suspend_limits,
-    "Progress": lambda _: DaemonKeepalive(),
-    "Peers": _peer_addresses,
-    "Pace": _pace,
-    "Paths": _paths,
-    "MemberProgress": lambda raw: MemberProgress(_log(raw["log"]), bool(raw["in_use"]), bool(raw["led"])),
-    "HeartbeatKeys": lambda _: ReloadHeartbeatKeys(),
-    "RunProcess": lambda raw: RunProcess(raw["name"], tuple(raw["argv"])),
-    "RunHost": lambda raw: RunHost(**raw),
-    "RunConsole": lambda _: RunConsole(),
-    "RestartProcess": lambda raw: RestartProcess(raw["name"]),
-    "CarryOutDrill": lambda raw: InjectFailure(str(raw["kind"]), str(raw["resource"]), int(raw["duration_ms"])),
-    "CopyState": lambda _: DumpState(),
-    "ReplaceProgram": lambda raw: ReexecSentinel(str(raw["python"]), str(raw["request"])),
-    "StateCopied": lambda raw: UpgradeStepResult(str(raw["problem"])),
-    "EndProcess": lambda raw: StopProcess(raw["name"]),
-    "ServiceEnds": lambda raw: DaemonExiting(bool(raw["stop_node"]), str(raw["archive_state"]), bool(raw["restart"])),
-    "StopNode": lambda _: StopNode(),
-    "Processes": _processes,
-}
+    return msgspec.convert(json.loads(text), PeerObservation)
 
 
 def decode(line: bytes) -> ToSentinel | ToDaemon:
     """Return the message in a line of JSON. May raise ChannelProtocolError."""
     try:
-        kind, raw = json.loads(line)
-        if kind not in _DECODERS:
-            raise ChannelProtocolError(f"unknown message {kind!r}")
-        return _DECODERS[kind](raw)
-    except (ValueError, TypeError, KeyError, AttributeError, ArithmeticError, RecursionError) as problem:
+        tag, raw = json.loads(line)
+        if (kind := _KINDS.get(tag)) is None:
+            raise ChannelProtocolError(f"unknown message {tag!r}")
+        if kind in _EXACT and set(raw) != set(kind.__slots__):
+            raise ChannelProtocolError(f"the message {tag!r} has the fields of another release")
+        if kind is SentinelReport:
+            raw["heard"] = [*map(_heard, raw["heard"])]
+        message: ToSentinel | ToDaemon = msgspec.convert(raw, kind, str_keys=True)
+    except (*DECODING_ERRORS, TypeError, KeyError, ArithmeticError) as problem:
         raise ChannelProtocolError(str(problem)) from problem
+    return message
 
 
 class LineDecoder:

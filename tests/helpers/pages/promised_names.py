@@ -36,7 +36,6 @@ from quorate.node.sentinel.processes import SavedChildProcess
 from quorate.resources import BUILT_IN_TYPES, find_manifest
 from quorate.schema.configuration import Configuration
 from quorate.sdk import application, author
-from quorate.wire.handles import Handle
 from quorate.wire.sentinel_channel import ToDaemon, ToSentinel, message_tag
 
 LIST: Final = Path(__file__).parents[2] / "style/promised_names.json"
@@ -142,7 +141,7 @@ def _encodings() -> Places:
                     yield f"encoding {found.name}.{name}", (*kind.__struct_encode_fields__, *[f"tag={tag}"] * bool(tag))
     # The sentinel encodes dataclasses, its messages with their tags.
     messages = (*get_args(ToSentinel | ToDaemon), Timings, InDoubtTransaction)
-    for kind in (*messages, *get_args(Handle), SavedChildProcess, HeartbeatSocket, ShutdownState):
+    for kind in (*messages, SavedChildProcess, HeartbeatSocket, ShutdownState):
         yield f"encoding of the sentinel's {message_tag(kind)}", [one.name for one in dataclasses.fields(kind)]
 
 

@@ -17,6 +17,7 @@ from typing import Any, Self
 
 from own_user import OWN_USER
 
+from quorate import _compat
 from quorate.adapters.program_cgroups import Controller, LimitsUnavailable, find_controllers
 from quorate.model.resources.properties import PropertyValue
 from quorate.runtime.command_lines import python_module_argv
@@ -234,7 +235,7 @@ def wait_for(word: str) -> None:
 def wait_until_ended(pid: int, wait_s: float = WAIT_S) -> None:
     """Wait until that process has ended, with a pidfd instead of polling."""
     try:
-        descriptor = os.pidfd_open(pid)
+        descriptor = _compat.pidfd_open(pid)
     except ProcessLookupError:
         return
     try:

@@ -152,6 +152,10 @@ MESSAGES = {
     ReexecSentinel: st.builds(ReexecSentinel, st.text(), st.text()),
     UpgradeStepResult: st.builds(UpgradeStepResult, st.text()),
 }
+TIMINGS_OF_1_X = (
+    b'{"heartbeat_s":1.0,"suspicion_s":1.0,"lease_s":1.0,"ending_s":1.0,'
+    b'"store_heartbeat_s":1.0,"store_election_s":1.0,"hang_limit_s":1.0}'
+)
 ANY = st.one_of(list(MESSAGES.values()))
 
 
@@ -201,6 +205,23 @@ def test_messages_arrive_whole_and_in_order_however_the_bytes_are_cut(
 def test_line_that_is_not_a_valid_message_is_refused(line: bytes) -> None:
     with pytest.raises(ChannelProtocolError):
         decode(line)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        rb'["SuspendLimits",{"groups":[["g",Infinity,["\udcff"]]]}]',
+        b'["Pace",{"timings":%b,"peers":{"2":[50.0,150.0]}}]' % TIMINGS_OF_1_X,
+        (
+            b'["Report",{"serial":1,"now":2.0,"incarnation":"a","lease_until":3.0,"ended":"","released_epoch":0,'
+            rb'"acting":true,"heard":["[[2, \"b\"], 1, true, false, false, [1], [1], \"\", 0, true, \"b\", [\"m\", 9], '
+            b'true, true, null, false, false, 1.5]"],"silent":[[3,"c"]],"unsettled":[],"watchdog_s":0.0,"order":null,'
+            b'"lapsed_at":0.0,"stalled_at":0.0,"stalled_s":0.0,"suspended":["g"]}]'
+        ),
+    ],
+)
+def test_line_of_1_x_is_read_and_written_again_byte_for_byte(line: bytes) -> None:
+    assert encode(decode(line)) == line + b"\n"
 
 
 @given(st.binary(max_size=100))

@@ -1,4 +1,4 @@
-"""Encode and decode the protobuf wire format, which etcd uses for its API and its files (decision 0200).
+"""Describe frozen values to the protobuf library, which encodes and decodes them for etcd (decision 0410).
 
 A message is a class whose fields are annotated with their field numbers:
 
@@ -6,155 +6,94 @@ A message is a class whose fields are annotated with their field numbers:
         revision: Annotated[int, 3] = 0
 
 A field is an unsigned `int`, a `bool`, `str`, `bytes`, another message, or a tuple of messages or strings. An enum is a
-`Literal` that lists its names in numeric order from 0. An optional field is encoded unless it is None, like a member of
+`Literal` that lists its names in numeric order from 0. The optional fields of a message form
 a oneof. Unknown fields are ignored.
 """
 
 from __future__ import annotations
 
-from functools import cache
+from collections.abc import Callable
+from functools import cache, partial
 from types import NoneType
-from typing import Any, Final, Literal, NamedTuple, TypeVar, get_args, get_origin, get_type_hints
+from typing import Any, Final, Literal, TypeVar, get_args, get_origin, get_type_hints
 
 import msgspec
+from google.protobuf import descriptor_pool, message_factory
+from google.protobuf import message as library
+from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorProto
+from google.protobuf.descriptor_pb2 import FieldDescriptorProto as Field
 
 MessageT = TypeVar("MessageT", bound="Message")
 
-_VARINT, _BYTES = 0, 2
-"""The two wire types that etcd uses: varint and length-delimited."""
-
-_MAX_BITS: Final = 64
-_SMALL_NUMBERS: Final = tuple(bytes((number,)) for number in range(0x80))
+_SCALARS: Final = {int: Field.TYPE_UINT64, bool: Field.TYPE_BOOL, str: Field.TYPE_STRING, bytes: Field.TYPE_BYTES}
 
 
 class Message(msgspec.Struct, frozen=True, gc=False):
     """The base class of protobuf messages."""
 
 
-class _Field(NamedTuple):
-    name: str
-    tag: bytes
-    """The encoded field number and wire type."""
-    kind: type
-    names: tuple[str, ...]
-    is_repeated: bool
-    is_alternative: bool
-
-
 def encode(message: Message) -> bytes:
     """Serialize a message in the protobuf wire format."""
-    parts: list[bytes] = []
-    for name, tag, kind, names, is_repeated, is_oneof in _fields(type(message)):
-        value = getattr(message, name)
-        if value is None or not (value or is_oneof):
-            continue
-        for item in value if is_repeated else (value,):
-            if tag[0] & 7 == _VARINT:
-                parts += tag, _encode_varint(names.index(item) if names else item)
-            else:
-                content = item if kind is bytes else item.encode() if kind is str else encode(item)
-                parts += tag, _encode_varint(len(content)), content
-    return b"".join(parts)
+    return _library_class(type(message))(**msgspec.to_builtins(message, builtin_types=(bytes,))).SerializeToString()
 
 
 def decode(data: bytes, kind: type[MessageT]) -> MessageT:
     """Parse `data` as a message of type `kind`. May raise ValueError."""
     try:
-        return _decode(data, kind, 0, len(data))
-    except (IndexError, TypeError) as error:  # truncated, or a required field is missing
+        return _frozen(kind, _library_class(kind).FromString(data))
+    except (library.DecodeError, KeyError, TypeError) as error:  # or an unknown enum value, or a missing field
         raise ValueError(f"this is no {kind.__name__}: {error}") from error
 
 
-def _decode(data: bytes, kind: type[MessageT], at: int, end: int) -> MessageT:
-    """Parse the protobuf message in `data[at:end]`. This is a hot path, so its helper functions are inlined."""
-    readers, values, repeated = _readers(kind), dict[str, Any](), dict[str, list[Any]]()
-    while at < end:
-        tag = data[at]
-        at += 1
-        if tag > 0x7F:
-            tag, at = _decode_varint(data, at - 1)
-        value = data[at]
-        at += 1
-        if value > 0x7F:
-            value &= 0x7F
-            shift = 7
-            while (byte := data[at]) > 0x7F and shift < _MAX_BITS:
-                value |= (byte & 0x7F) << shift
-                shift += 7
-                at += 1
-            if byte > 0x7F:
-                raise ValueError(f"a number has more than {_MAX_BITS} bits")
-            value |= byte << shift
-            at += 1
-        wire_type = tag & 7
-        start = at
-        if wire_type == _BYTES:
-            at += value
-        elif wire_type != _VARINT:
-            raise ValueError(f"etcd has no fields of form {wire_type}")
-        if at > end:
-            raise ValueError("a field is longer than its message")
-        if tag not in readers:
-            continue
-        name, field_kind, names, is_repeated = readers[tag]
-        item: Any
-        if wire_type == _VARINT:
-            item = names[value] if names else value if field_kind is int else value != 0
-        elif field_kind is bytes:
-            item = data[start:at]
-        elif field_kind is str:
-            item = data[start:at].decode()
-        else:
-            item = _decode(data, field_kind, start, at)
-        if is_repeated:
-            repeated.setdefault(name, []).append(item)
-        else:
-            values[name] = item
-    for name, items in repeated.items():
-        values[name] = tuple(items)
+@cache
+def _fields(kind: type[Message]) -> dict[int, tuple[str, Any, Callable[[Any], object]]]:
+    """Map each field number to the field's name, its type, and a function that converts the library's value."""
+    hints = {name: get_args(annotated) for name, annotated in get_type_hints(kind, include_extras=True).items()}
+    return {number: (name, hint, _converter(hint)) for name, (hint, number) in hints.items()}
+
+
+def _converter(hint: Any) -> Callable[[Any], object]:  # noqa: ANN401 - a type hint
+    if get_origin(hint) is Literal:
+        return dict(enumerate(get_args(hint))).__getitem__
+    if parts := get_args(hint):
+        convert = _converter(parts[0])
+        return (lambda items: tuple(map(convert, items))) if get_origin(hint) is tuple else convert
+    return partial(_frozen, hint) if issubclass(hint, Message) else lambda value: value
+
+
+def _frozen(kind: type[MessageT], parsed: library.Message) -> MessageT:
+    fields, values = _fields(kind), {}
+    for field, value in parsed.ListFields():
+        name, _, convert = fields[field.number]
+        values[name] = convert(value)
     return kind(**values)
 
 
-def _encode_varint(value: int) -> bytes:
-    if value < 0x80:
-        return _SMALL_NUMBERS[value]
-    written = bytearray()
-    while value > 0x7F:
-        written.append(value & 0x7F | 0x80)
-        value >>= 7
-    written.append(value)
-    return bytes(written)
-
-
-def _decode_varint(data: bytes, at: int) -> tuple[int, int]:
-    value = 0
-    for shift in range(0, _MAX_BITS, 7):
-        byte = data[at]
-        value |= (byte & 0x7F) << shift
-        at += 1
-        if byte < 0x80:
-            return value, at
-    raise ValueError(f"a number has more than {_MAX_BITS} bits")
-
-
 @cache
-def _fields(kind: type[Message]) -> tuple[_Field, ...]:
-    found = []
-    for name, annotated in get_type_hints(kind, include_extras=True).items():
-        hint, number = get_args(annotated)
-        parts = get_args(hint)
-        is_repeated, is_oneof = get_origin(hint) is tuple, NoneType in parts
-        hint = parts[0] if is_repeated or is_oneof else hint
-        names = get_args(hint) if get_origin(hint) is Literal else ()
-        wire_type = _VARINT if names or hint in {int, bool} else _BYTES
-        found.append(_Field(name, _encode_varint(number << 3 | wire_type), hint, names, is_repeated, is_oneof))
-    return tuple(found)
+def _library_class(kind: type[Message]) -> type[library.Message]:
+    file = FileDescriptorProto(name="etcd.proto", syntax="proto3", message_type=[_describe(kind, kind.__name__)])
+    pool = descriptor_pool.DescriptorPool()
+    pool.Add(file)
+    return message_factory.GetMessageClass(pool.FindMessageTypeByName(kind.__name__))
 
 
-@cache
-def _readers(kind: type[Message]) -> dict[int, tuple[str, type, tuple[str, ...], bool]]:
-    """Map each protobuf tag of the message class `kind` to (field name, type, enum names, is repeated)."""
-    return {
-        _decode_varint(field.tag, 0)[0]: (field.name, field.kind, field.names, field.is_repeated)
-        for field in _fields(kind)
-    }
+def _describe(kind: type[Message], title: str) -> DescriptorProto:
+    """Return what `protoc` would compile from a definition of this message, with the types of its fields nested."""
+    described = DescriptorProto(name=title)
+    for number, (name, hint, _) in _fields(kind).items():
+        field = described.field.add(name=name, number=number, label=Field.LABEL_OPTIONAL)
+        if get_origin(hint) is tuple:
+            field.label, hint = Field.LABEL_REPEATED, get_args(hint)[0]
+        elif NoneType in get_args(hint):
+            field.oneof_index, hint = 0, get_args(hint)[0]
+        if hint in _SCALARS:
+            field.type = _SCALARS[hint]
+        elif names := get_args(hint):
+            field.type, field.type_name = Field.TYPE_ENUM, f"Type{number}"
+            described.enum_type.add(name=field.type_name, value=[{"name": n, "number": i} for i, n in enumerate(names)])
+        else:
+            field.type, field.type_name = Field.TYPE_MESSAGE, f"Type{number}"
+            described.nested_type.append(_describe(hint, field.type_name))
+    if any(field.HasField("oneof_index") for field in described.field):
+        described.oneof_decl.add(name="choice")
+    return described

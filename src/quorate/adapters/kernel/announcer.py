@@ -1,7 +1,6 @@
 """Announce IP addresses with gratuitous ARP or neighbor advertisements (RFC 5227, RFC 4861).
 
 One send-only packet socket serves all interfaces. It stays open, because closing a packet socket takes up to 30 ms.
-Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations

@@ -1,9 +1,6 @@
 """Read and change this node's IP addresses and network interfaces over raw netlink (rtnetlink(7)).
 
 Addresses are added with a lifetime, after which the kernel removes them. Adding an address again renews its lifetime.
-
-Standard library only: the sentinel (the node's supervisor process) uses this module to delete addresses, and a failover
-must not wait for a 14 MB netlink library to load (decision 0005).
 """
 
 from __future__ import annotations

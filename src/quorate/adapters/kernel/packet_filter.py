@@ -3,7 +3,7 @@
 The lease is represented by an nftables set element with a timeout. Unless the element is renewed in time, the kernel
 blocks all of the node's virtual IPs, even if no Quorate process is left.
 
-The sentinel (the node's supervisor process) renews the element. It may import only the standard library.
+The sentinel (the node's supervisor process) renews the element.
 """
 
 from __future__ import annotations

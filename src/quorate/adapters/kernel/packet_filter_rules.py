@@ -10,8 +10,7 @@ In `ip` and `ip6`, the destination is checked before NAT and the source after NA
 forwarded packets, including IPv6 neighbor advertisements. In `arp`, outgoing packets are dropped if their sender or
 target is a virtual IP.
 
-The message format is defined in linux/netfilter/nf_tables.h. Standard library only: the sentinel (the node's supervisor
-process) loads this module.
+The message format is defined in linux/netfilter/nf_tables.h.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Configure the IP addresses and routes that carry etcd traffic between nodes, over netlink (design §3).
 
 Each node has one address for etcd on its loopback interface, and a host route to the etcd address of every other node.
-Use only the standard library here, because the node's supervisor process loads this module.
 """
 
 from __future__ import annotations

@@ -2,8 +2,6 @@
 
 When an address is removed, the kernel silently deletes the IPv4 routes that use it. IPv6 routes lose their source
 address. Only static routes are saved, because routing daemons and the kernel restore their own routes.
-
-Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations

@@ -2,8 +2,6 @@
 
 Opening the device arms the watchdog, each write pings it, and writing V before closing disarms it. A driver that cannot
 be disarmed (nowayout, or no WDIOF_MAGICCLOSE) is rejected, because stopping Quorate would reset the machine.
-
-Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The capabilities(7) that Quorate's processes drop.
-
-Standard library only: the sentinel (the node's supervisor process) loads this module.
-"""
+"""The capabilities(7) that Quorate's processes drop."""
 
 from __future__ import annotations
 

@@ -2,8 +2,6 @@
 
 The kernel adds a wait to /proc/<thread>/schedstat only after the wait ends. So if a thread is runnable and its counters
 are unchanged, this module counts the time since the previous sample as delay. Without schedstats, the delay is 0.
-
-Standard library only: the sentinel (the node's supervisor process) loads this module.
 """
 
 from __future__ import annotations

@@ -23,6 +23,7 @@ import time
 from pathlib import Path
 from typing import Final, assert_never
 
+from quorate import _compat
 from quorate.adapters.process import syscalls
 from quorate.adapters.process.account import Account
 from quorate.adapters.process.init_process import fork_init_process, sandbox_clone_flags
@@ -138,7 +139,7 @@ class _Helper:
                 kill_cgroup_processes(directory)
         for handle in self._sandboxes.values():
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - a sandbox
+                _compat.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - a sandbox
         return KILL_RETRY_INTERVAL_S
 
     def _report_losses(self) -> float:

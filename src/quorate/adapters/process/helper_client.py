@@ -14,6 +14,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from quorate import _compat
 from quorate.adapters.process.requests import Request, encode
 from quorate.runtime.process_setup import quorate_environment
 
@@ -59,7 +60,7 @@ class ForkServerClient:
             argv = [sys.executable, "-I", "-S", "-c", _HELPER_CODE, _SOURCE_ROOT]
             argv += [str(helper_end.fileno()), str(os.getpid()), self._lease]
             self.pid = os.posix_spawn(sys.executable, argv, quorate_environment(), setsigmask=())  # noqa: TID251 - the sandbox helper
-        self._handle = os.pidfd_open(self.pid)
+        self._handle = _compat.pidfd_open(self.pid)
         self._started_s = self._loop.time()
         self._loop.add_reader(self._handle, self._on_exit)
 
@@ -106,7 +107,7 @@ class ForkServerClient:
         self._loop.remove_writer(self._control.fileno())
         self._control.close()
         with contextlib.suppress(ProcessLookupError, ChildProcessError):
-            signal.pidfd_send_signal(self._handle, signal.SIGKILL)  # noqa: TID251 - its own child
+            _compat.pidfd_send_signal(self._handle, signal.SIGKILL)  # noqa: TID251 - its own child
         with contextlib.suppress(ChildProcessError):
             if wait_for_exit(self._handle):
                 os.waitpid(self.pid, 0)

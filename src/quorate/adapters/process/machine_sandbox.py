@@ -16,13 +16,13 @@ import asyncio
 import contextlib
 import os
 import select
-import signal
 import time
 import uuid
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from quorate import _compat
 from quorate.adapters.process.helper_client import PROCESS_EXIT_TIMEOUT_S, ForkServerClient
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, StartProgram
 from quorate.adapters.process.sandbox import KILL_TARGET_ALL, LaunchFailed, Sandbox, open_sandbox
@@ -74,7 +74,7 @@ class CgroupSandbox(Sandbox):
             with contextlib.suppress(ProcessLookupError):
                 if target in {KILL_TARGET_ALL, pid, -os.getpgid(pid)}:
                     for number in signals:
-                        signal.pidfd_send_signal(handle, number)  # noqa: TID251 - in its cgroup
+                        _compat.pidfd_send_signal(handle, number)  # noqa: TID251 - in its cgroup
             os.close(handle)
 
     def _handles(self) -> dict[int, int]:
@@ -82,7 +82,7 @@ class CgroupSandbox(Sandbox):
         handles: dict[int, int] = {}
         for pid in set(cgroup_pids(self.directory)):
             with contextlib.suppress(OSError):
-                handles[pid] = os.pidfd_open(pid)
+                handles[pid] = _compat.pidfd_open(pid)
         for pid in handles.keys() - cgroup_pids(self.directory):
             os.close(handles.pop(pid))
         return handles

@@ -12,6 +12,8 @@ import os
 from dataclasses import dataclass
 from typing import Final
 
+from quorate import _compat
+
 MAX_REQUEST_BYTES: Final = 150_000
 """Maximum request size. It must fit in one packet, and a Unix socket's default send buffer is about 200 KB."""
 MAX_FDS_PER_REQUEST: Final = 3
@@ -98,7 +100,7 @@ def decode(packet: bytes) -> Request:
 
 def create_secrets_memfd(secrets: tuple[str, ...]) -> int:
     """Return a memfd with the secrets to mask in a program's output. A memfd avoids the size limit of a packet."""
-    descriptor = os.memfd_create("secrets")
+    descriptor = _compat.memfd_create("secrets")
     os.write(descriptor, json.dumps(secrets).encode())
     return descriptor
 

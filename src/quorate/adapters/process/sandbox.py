@@ -14,6 +14,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final, TypeVar
 
+from quorate import _compat
 from quorate.adapters.process.helper_client import ForkServerClient, wait_for_exit
 from quorate.adapters.process.init_process import READY_MESSAGE, SANDBOX_EMPTY_MESSAGE
 from quorate.adapters.process.pipes import LineBuffer, PipeReader, read_until
@@ -42,7 +43,7 @@ class Sandbox:
         """Done when all processes of the sandbox have exited."""
         self._helper = helper
         self._wake = wake
-        self._handle = os.pidfd_open(pid)
+        self._handle = _compat.pidfd_open(pid)
         self._status = PipeReader(status, LineBuffer(self._read_status).feed)
         self._starting = 0
         self._programs: dict[int, asyncio.Future[int | None]] = {}
@@ -142,7 +143,7 @@ class Sandbox:
         """Kill all processes of the sandbox."""
         if self.running:
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(self._handle, signal.SIGKILL)  # noqa: TID251 - a sandbox
+                _compat.pidfd_send_signal(self._handle, signal.SIGKILL)  # noqa: TID251 - a sandbox
 
     def _read_status(self, line: str) -> None:
         if line == SANDBOX_EMPTY_MESSAGE:
@@ -167,7 +168,7 @@ class Sandbox:
         asyncio.get_running_loop().remove_reader(self._handle)
         self._status.close()
         with contextlib.suppress(ChildProcessError):
-            os.waitid(os.P_PIDFD, self._handle, os.WEXITED | os.WNOHANG)
+            os.waitid(_compat.P_PIDFD, self._handle, os.WEXITED | os.WNOHANG)
         os.close(self._handle)
         os.close(self._wake)
         for program in self._programs.values():

@@ -10,8 +10,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
-import signal
 
+from quorate import _compat
 from quorate.adapters.process.helper_client import ForkServerClient, wait_for_exit
 from quorate.adapters.process.proc import list_child_pids, start_time_ticks
 from quorate.adapters.process.sandbox import KILL_TARGET_ALL, Sandbox
@@ -46,12 +46,12 @@ class SubreaperSandbox(Sandbox):
             for pid in self._processes():
                 with contextlib.suppress(ProcessLookupError):
                     if target in {KILL_TARGET_ALL, pid, -os.getpgid(pid)}:
-                        handles[pid] = os.pidfd_open(pid)
+                        handles[pid] = _compat.pidfd_open(pid)
                         opened.callback(os.close, handles[pid])
             for pid in sorted(handles.keys() & self._processes()):  # check again, to guard against PID reuse
                 with contextlib.suppress(ProcessLookupError, PermissionError):
                     for number in signals:
-                        signal.pidfd_send_signal(handles[pid], number)  # noqa: TID251 - in this sandbox
+                        _compat.pidfd_send_signal(handles[pid], number)  # noqa: TID251 - in this sandbox
 
     def _processes(self) -> set[int]:
         found: set[int] = set()
@@ -69,7 +69,7 @@ class SubreaperSandbox(Sandbox):
         pid, ticks = map(int, line.split()[1:])
         with contextlib.suppress(ProcessLookupError, FileNotFoundError):  # a short program has finished already
             if start_time_ticks(pid) == ticks:
-                self._subreapers[pid] = os.pidfd_open(pid)
+                self._subreapers[pid] = _compat.pidfd_open(pid)
                 asyncio.get_running_loop().add_reader(self._subreapers[pid], self._subreaper_exited, pid)
 
     def _subreaper_exited(self, pid: int) -> None:

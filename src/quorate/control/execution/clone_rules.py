@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from graphlib import CycleError, TopologicalSorter
 
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.view.cluster_view import ClusterView
@@ -13,6 +12,7 @@ from quorate.model.base import decode
 from quorate.model.problems import Problem, error
 from quorate.model.records import Put, Write
 from quorate.model.resources.clones import INSTANCE_SEPARATOR, can_be_cloned
+from quorate.model.resources.dependency import find_cycle
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.model.text.formatting import join_names
 
@@ -56,10 +56,8 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
         group.name.casefold(): list(map(str.casefold, group.needs_instance_of))
         for group in view.clone_dependents.values()
     }
-    try:
-        TopologicalSorter(needs).prepare()
-    except CycleError as cycle:
-        yield error("clones_need_each_other", where="needs_instance_of", cycle=" → ".join(reversed(cycle.args[1])))
+    if cycle := find_cycle(needs):
+        yield error("clones_need_each_other", where="needs_instance_of", cycle=" → ".join(cycle))
 
 
 def _health_check_problems(view: ClusterView) -> Iterator[Problem]:

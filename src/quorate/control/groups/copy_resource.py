@@ -7,6 +7,7 @@ can first change addresses and directories that the originals use.
 
 from __future__ import annotations
 
+from graphlib import TopologicalSorter
 from uuid import UUID, uuid5
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
@@ -23,7 +24,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE_PROPERTIES, to_property_values
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.resources.dependency import format_dependency, referenced_resources
+from quorate.model.resources.dependency import format_dependency, referenced_resources, transitive_closure
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import parse_type_properties
 from quorate.model.resources.workload import ResourceSpec
@@ -104,16 +105,9 @@ def _with_canonical_names(
 
 
 def _dependencies_in_order(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
-    found: dict[str, ResourceSpec] = {}
-
-    def visit(one: ResourceSpec) -> None:
-        for other in referenced_resources(one.depends_on):
-            if other in members and other not in found:
-                visit(members[other])
-                found.setdefault(other, members[other])
-
-    visit(spec)
-    return list(found.values())
+    needs = {own: [at for at in referenced_resources(one.depends_on) if at in members] for own, one in members.items()}
+    copied = transitive_closure(spec.id, needs.__getitem__) - {spec.id}
+    return [members[own] for own in TopologicalSorter(needs).static_order() if own in copied]
 
 
 def _name_problems(request: CopyRequest, copied_providers: list[ResourceSpec]) -> list[Problem]:

@@ -19,7 +19,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import Guard, Write, unchanged_guard
-from quorate.model.resources.dependency import referenced_resources
+from quorate.model.resources.dependency import referenced_resources, transitive_closure
 from quorate.model.resources.workload import STOPPED_STATES, GroupSpec, ResourceSpec, display_state, should_be_online
 from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.resources import MoveResourceRequest
@@ -33,11 +33,7 @@ def connected_resources(spec: ResourceSpec, members: dict[str, ResourceSpec]) ->
             if other in linked:
                 linked[member.id].add(other)
                 linked[other].add(member.id)
-    found, waiting = {spec.id}, [spec.id]
-    while waiting:
-        new = linked[waiting.pop()] - found
-        found |= new
-        waiting += new
+    found = transitive_closure(spec.id, linked.__getitem__)
     return sorted((members[own] for own in found), key=lambda member: member.name.casefold())
 
 

@@ -2,8 +2,6 @@
 
 Nodes at different sites are *cross_site*. Nodes at one site are *same_subnet* if they share a network, and
 *cross_subnet* otherwise. Both nodes of a pair calculate the same values. The lease duration is not affected.
-
-The sentinel (the process that enforces the lease) loads this module, so it uses the standard library only.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Track which groups a node has frozen after its lease expired, and for how long (design §4 rule 15).
 
-Freezing lets groups survive a network outage without a restart, if no other node takes them over. The sentinel (the
-process that enforces the lease) loads this module, so it uses the standard library only.
+Freezing lets groups survive a network outage without a restart, if no other node takes them over.
 """
 
 from __future__ import annotations

@@ -3,8 +3,7 @@
 A node pauses its heartbeats to a peer once it has seen that all networks to that peer work. It also suspends its
 timeout for that peer. When the pause ends, the node sends heartbeats until it has checked the networks again.
 
-Each node decides alone, so the two nodes need not agree. Use only the standard library here, because the lease
-supervisor (sentinel) imports this module.
+Each node decides alone, so the two nodes need not agree.
 """
 
 from __future__ import annotations

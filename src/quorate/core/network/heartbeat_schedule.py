@@ -2,8 +2,6 @@
 
 The coordinator (the cluster's leader) sends by its own timer. Every other node sends half an interval after the
 coordinator's heartbeat arrives, or by its own timer if none arrives.
-
-This module runs in the sentinel (the process that enforces the node's lease), and so may use only the standard library.
 """
 
 from __future__ import annotations

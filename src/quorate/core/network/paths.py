@@ -6,8 +6,6 @@ heartbeat arrives. A new path counts as working until its first timeout.
 A path can deliver heartbeats but drop large packets, for example because of an MTU mismatch. Connections of etcd hang
 on such a path. So every eighth heartbeat is followed by an MTU-sized probe. A path counts as losing large packets if
 three consecutive probes are lost in either direction.
-
-This module runs in the sentinel (the process that enforces the node's lease), and so may use only the standard library.
 """
 
 from __future__ import annotations

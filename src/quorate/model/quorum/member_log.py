@@ -1,7 +1,4 @@
-"""The Raft log position of a node's etcd member, used to detect a disk that was rolled back.
-
-The node's supervisor process (the sentinel) imports this module, so it may use only the standard library.
-"""
+"""The Raft log position of a node's etcd member, used to detect a disk that was rolled back."""
 
 from __future__ import annotations
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping
+from graphlib import CycleError, TopologicalSorter
 from typing import Final
 
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, error, quote_name
@@ -147,20 +148,24 @@ def optional_dependencies(dependencies: Mapping[str, DependencyExpression]) -> s
 
 def find_cycle(dependencies: Mapping[str, Iterable[str]]) -> tuple[str, ...]:
     """Return one cycle of dependencies, from a resource back to itself. Return an empty tuple if there is no cycle."""
-    done: set[str] = set()
-    for start in sorted(dependencies):
-        path: dict[str, None] = {}  # a dict, so that the search in a long chain does not take quadratic time
-        stack: list[tuple[str, bool]] = [(start, False)]
-        while stack:
-            at, left = stack.pop()
-            if left:
-                path.popitem()
-                done.add(at)
-            elif at in path:
-                names = list(path)
-                return (*names[names.index(at) :], at)
-            elif at not in done:
-                path[at] = None
-                stack.append((at, True))
-                stack.extend((nearer, False) for nearer in sorted(dependencies.get(at, ()), reverse=True))
+    sorter = TopologicalSorter[str]()
+    for name in sorted(dependencies):
+        sorter.add(name)
+    for name in sorted(dependencies):
+        for needed in sorted(dependencies[name]):
+            sorter.add(needed, name)  # reversed, because graphlib reports a cycle from predecessors to successors
+    try:
+        sorter.prepare()
+    except CycleError as cycle:
+        return tuple(cycle.args[1])
     return ()
+
+
+def transitive_closure(start: str, following: Callable[[str], Iterable[str]]) -> set[str]:
+    """Return `start` and all names that are transitively reachable from it."""
+    found, waiting = {start}, [start]
+    while waiting:
+        new = set(following(waiting.pop())) - found
+        found |= new
+        waiting += new
+    return found

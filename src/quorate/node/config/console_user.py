@@ -1,7 +1,4 @@
-"""Look up the Unix user that runs the web console. That user is never root (decision 0180).
-
-The node's supervisor process (the sentinel) imports this module, so it may use only the standard library.
-"""
+"""Look up the Unix user that runs the web console. That user is never root (decision 0180)."""
 
 from __future__ import annotations
 

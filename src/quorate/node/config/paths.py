@@ -1,7 +1,6 @@
 """Derive the paths of a node's files from one root directory (design §8).
 
-The root is `/`, unless `QUORATE_ROOT` is set, which lets many nodes run on one machine. The node's supervisor process
-(the sentinel) imports this module, so it may use only the standard library.
+The root is `/`, unless `QUORATE_ROOT` is set, which lets many nodes run on one machine.
 """
 
 from __future__ import annotations

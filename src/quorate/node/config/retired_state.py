@@ -1,7 +1,6 @@
 """Archive the state directory of a machine that has left its cluster (design §3 and §8).
 
-Archiving renames the directory. A mount point cannot be renamed, so its files move to a subdirectory instead. The
-node's supervisor process imports this module, so the module may use only the standard library.
+Archiving renames the directory. A mount point cannot be renamed, so its files move to a subdirectory instead.
 """
 
 from __future__ import annotations

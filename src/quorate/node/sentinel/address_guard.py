@@ -1,8 +1,6 @@
 """Block the resources' virtual IPs with nftables as soon as the node's lease expires (design §2 b).
 
 An nftables error is only logged, because the virtual IPs are removed anyway shortly after the lease expires.
-
-Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

@@ -3,8 +3,6 @@
 Only an agent can undo the addresses, routes or links that it has set up. A helper process calls each agent's `stop`.
 The resources count as stopped only when the helper exits with status 0. Until then, the node does not feed its
 watchdog.
-
-Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The Unix socket on which the sentinel (the node's supervisor process) talks to the daemon.
 
-There is at most one connection at a time. This module uses only the standard library.
+There is at most one connection at a time.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """Inject a failure for a failover drill: kill processes, or isolate this node for some seconds (decision 0189).
 
 The isolation uses nftables entries with a timeout, so it ends even if no Quorate process is left.
-
-Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

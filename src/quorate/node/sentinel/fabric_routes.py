@@ -1,8 +1,6 @@
 """Maintain the routes to the other nodes' fabric addresses: the fixed IPs of their etcd members (design §3).
 
 When heartbeats show that a network has failed, `core.network.routes` chooses another network for the route.
-
-Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

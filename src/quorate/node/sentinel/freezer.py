@@ -4,8 +4,6 @@ All resource hosts (the processes that run resources) and their programs share o
 the virtual IPs are removed, systemd units are frozen, and the groups that do not allow freezing are killed.
 
 Thawing too early is safe: a resource host that runs without a lease kills its resources.
-
-Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

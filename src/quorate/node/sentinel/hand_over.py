@@ -1,7 +1,7 @@
 """Save and load the state that the sentinel (the node's supervisor process) keeps across a re-exec.
 
 The file contains only plain values and protocol messages, so that the next release can read it (decision 0194).
-`next_program` performs the re-exec. This module uses only the standard library.
+`next_program` performs the re-exec.
 """
 
 from __future__ import annotations

@@ -3,8 +3,6 @@
 A *handle* identifies one such object: a process, an IP address, a mount or a systemd unit. Each handle is written to a
 file before its object is created (design §2; design §4, rule 10). Processes are killed through pidfds, which is safe
 against PID reuse.
-
-This module uses only the standard library.
 """
 
 from __future__ import annotations
@@ -21,6 +19,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
+from quorate import _compat
 from quorate.adapters.file_systems import clear_shutdown_markers, fork_device_release, fork_network_fs_release
 from quorate.adapters.kernel.interfaces import delete_address
 from quorate.adapters.process import syscalls as kernel
@@ -225,7 +224,7 @@ def terminate_handle(handle: Handle) -> int:
             return fork_drbd_takedown(handle.minor)
         case OtherHandle():
             # Without the resource type, only a reboot undoes it. This pidfd never becomes readable.
-            return os.pidfd_open(os.getpid())
+            return _compat.pidfd_open(os.getpid())
 
 
 def _terminate_unit(handle: UnitHandle) -> int:
@@ -243,12 +242,12 @@ def _terminate_unit(handle: UnitHandle) -> int:
         argv = python_module_argv("quorate.resource_host.facilities.unit_stop", handle.unit)
         lock = [(os.POSIX_SPAWN_DUP2, stop_list.fileno(), 0)]
         pid = os.posix_spawn(argv[0], argv, quorate_environment(), file_actions=lock, setsigmask=())  # noqa: TID251 - sentinel
-        return os.pidfd_open(pid)
+        return _compat.pidfd_open(pid)
 
 
 def _kill_process(handle: ProcessHandle) -> int:
     try:
-        descriptor = os.pidfd_open(handle.pid)
+        descriptor = _compat.pidfd_open(handle.pid)
     except OSError as problem:
         if problem.errno in NO_SUCH_PROCESS_ERRNOS:
             return -1
@@ -260,7 +259,7 @@ def _kill_process(handle: ProcessHandle) -> int:
         if poll.poll(0) or start_time_ticks(handle.pid) != handle.start_time_ticks:
             os.close(descriptor)
             return -1
-        signal.pidfd_send_signal(descriptor, signal.SIGKILL)  # noqa: TID251 - a registered process
+        _compat.pidfd_send_signal(descriptor, signal.SIGKILL)  # noqa: TID251 - a registered process
     except (ProcessLookupError, FileNotFoundError):
         os.close(descriptor)
         return -1
@@ -273,7 +272,7 @@ def _kill_process(handle: ProcessHandle) -> int:
 def close_and_reap(descriptor: int) -> None:
     """Close a file descriptor that `terminate_handle` returned. If it is a child's pidfd, reap that child."""
     with contextlib.suppress(OSError):  # most descriptors do not belong to children of the sentinel
-        os.waitid(os.P_PIDFD, descriptor, os.WEXITED | os.WNOHANG)
+        os.waitid(_compat.P_PIDFD, descriptor, os.WEXITED | os.WNOHANG)
     os.close(descriptor)
 
 

@@ -1,7 +1,7 @@
 """The socket on which resources register their processes and IP addresses before creating them.
 
 The sentinel (the node's supervisor process) can then remove them even if the resource's code hangs (design §2 and §4
-rule 10). This module uses only the standard library.
+rule 10).
 """
 
 from __future__ import annotations

@@ -2,8 +2,6 @@
 
 The daemon counts as hung if it reports no progress for too long. Time spent waiting for a CPU extends the timeout by up
 to `MAX_CPU_WAIT_S`, because a restart would not help on an overloaded machine.
-
-Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

@@ -6,8 +6,6 @@ only.
 
 A cloned VM may lack the node's configured address. It then sends from its actual address in the same subnet. The other
 nodes reply to both addresses, and so can detect the clone.
-
-Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

@@ -3,8 +3,6 @@
 The PID stays the same, so the node's processes remain its children. While the new code starts, a fork of the old
 sentinel, the *stand-in*, sends heartbeats and enforces the lease. The stand-in then passes its state and sockets to the
 new sentinel, and exits.
-
-This module uses only the standard library.
 """
 
 from __future__ import annotations

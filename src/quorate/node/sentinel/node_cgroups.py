@@ -7,8 +7,6 @@ The cgroups share CPU time by weight, which needs the cgroup v2 `cpu` controller
 could not protect the daemon from a program with hundreds of busy threads.
 
 Resource processes run only in sub-cgroups, because cgroup v2 otherwise does not allow per-program limits.
-
-Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

@@ -2,8 +2,6 @@
 
 The web console starts only on the first browser request, to save CPU time. After an upgrade, the old daemon and
 resource hosts keep working until their successors have taken over (decision 0194).
-
-Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

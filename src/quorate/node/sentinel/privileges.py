@@ -3,7 +3,6 @@
 If the kernel refuses, as in some containers, the web console fails to start. Other children log a warning and run.
 
 etcd also gets its own, nearly empty mount namespace, so that it never blocks the unmount of a resource's file system.
-Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
 """
 
 from __future__ import annotations

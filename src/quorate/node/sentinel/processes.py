@@ -1,8 +1,7 @@
 """Start, monitor, restart and stop the children of the sentinel, the node's supervisor process (design §2).
 
 If the sentinel exits, the kernel kills its children (parent-death signal). Each child has its own log file. A child
-that exits by itself is restarted: immediately the first time, then with exponential backoff. This module uses only the
-standard library.
+that exits by itself is restarted: immediately the first time, then with exponential backoff.
 """
 
 from __future__ import annotations
@@ -16,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from quorate import _compat
 from quorate.adapters.process import syscalls
 from quorate.adapters.process.proc import process_state
 from quorate.files.log_rotation import MAX_LOG_BYTES, rotated_log_path
@@ -151,7 +151,7 @@ class ChildProcessTable:
                 one.name, one.argv, one.essential, stopping=one.stopping, replaced=one.replaced
             )
             if one.pid:
-                child.pid, child.pidfd, child.started_at = one.pid, os.pidfd_open(one.pid), one.started_at
+                child.pid, child.pidfd, child.started_at = one.pid, _compat.pidfd_open(one.pid), one.started_at
                 self._on_started(child)
             else:
                 child.start_at = now
@@ -186,7 +186,7 @@ class ChildProcessTable:
         child = self.table.get(name)
         if child is not None and child.pidfd >= 0:
             try:
-                signal.pidfd_send_signal(child.pidfd, number)  # noqa: TID251 - its own child
+                _compat.pidfd_send_signal(child.pidfd, number)  # noqa: TID251 - its own child
             except ProcessLookupError:
                 return
 
@@ -253,7 +253,7 @@ class ChildProcessTable:
             self._run_program(child, path, parent)
         signal.pthread_sigmask(signal.SIG_SETMASK, blocked)
         try:
-            pidfd = os.pidfd_open(pid)
+            pidfd = _compat.pidfd_open(pid)
         except OSError as problem:
             log(f"process {child.name} cannot be watched: {problem}; it is killed and started again")
             os.kill(pid, signal.SIGKILL)  # noqa: TID251 - its own child

@@ -3,8 +3,8 @@
 Its event loop executes what `node.sentinel.loop` decides. When the lease expires, the sentinel freezes or kills the
 resources' programs and removes their IP addresses, even if the node's other processes hang.
 
-The sentinel is deliberately small and uses only the standard library. Its memory is locked, and it has real-time
-priority if the machine allows that.
+The sentinel is deliberately small, and its only library is msgspec (decision 0410). Its memory is locked, and it has
+real-time priority if the machine allows that.
 """
 
 from __future__ import annotations

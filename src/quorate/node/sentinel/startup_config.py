@@ -1,7 +1,4 @@
-"""Read the cluster's timings and node addresses from disk, so that heartbeats can start before the daemon.
-
-Uses only the standard library, because the sentinel (the node's supervisor process) imports this module.
-"""
+"""Read the cluster's timings and node addresses from disk, so that heartbeats can start before the daemon."""
 
 from __future__ import annotations
 

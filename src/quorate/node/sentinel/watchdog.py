@@ -6,7 +6,7 @@ machine if the node is unsafe, or if its supervisor process, the sentinel, hangs
 Arming only after the join prevents a reboot loop, because the cluster does not admit a node that keeps being reset.
 
 If the sentinel is killed, the watchdog stays armed. The next sentinel terminates all leftover resources, and then
-disarms the watchdog. This module uses only the standard library.
+disarms the watchdog.
 """
 
 from __future__ import annotations

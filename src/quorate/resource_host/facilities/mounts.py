@@ -24,6 +24,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Final
 
+from quorate import _compat
 from quorate.adapters import disk_ids, file_systems, hidden_holders, replicated_disks
 from quorate.adapters.file_systems import device_number
 from quorate.files.mounts import (
@@ -400,7 +401,7 @@ def _credentials(password: str) -> Iterator[tuple[int, ...]]:
     if not password:
         yield ()
         return
-    with os.fdopen(os.memfd_create("credentials"), "wb", buffering=0) as file:
+    with os.fdopen(_compat.memfd_create("credentials"), "wb", buffering=0) as file:
         file.write(f"password={password}\n".encode())
         yield (file.fileno(),)
 

@@ -17,6 +17,7 @@ import signal
 from collections.abc import Awaitable, Callable
 from pathlib import Path, PurePosixPath
 
+from quorate import _compat
 from quorate.adapters import systemd
 from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, SandboxedProcess
 from quorate.adapters.process.proc import start_time_ticks
@@ -144,7 +145,7 @@ class AdoptedProcess(HeldProcess):
     async def kill(self) -> None:
         if self.running:
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(self._pidfd, signal.SIGKILL)  # noqa: TID251 - a held process
+                _compat.pidfd_send_signal(self._pidfd, signal.SIGKILL)  # noqa: TID251 - a held process
         await self.wait()
 
 
@@ -238,13 +239,13 @@ class ProcessManager(Processes):
             on_end()
 
         try:
-            pidfd = os.pidfd_open(pid)
+            pidfd = _compat.pidfd_open(pid)
         except OSError as problem:
             raise HoldRefused(f"there is no process {pid}") from problem
         try:
             start_time = start_time_ticks(pid)
             # This fails if the start time belongs to a later process that has reused the PID.
-            signal.pidfd_send_signal(pidfd, 0)  # noqa: TID251 - a held process
+            _compat.pidfd_send_signal(pidfd, 0)  # noqa: TID251 - a held process
         except OSError as problem:
             os.close(pidfd)
             raise HoldRefused(f"process {pid} has exited") from problem

@@ -16,14 +16,15 @@ import contextlib
 import os
 import time
 from collections.abc import Callable
-from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from quorate import _compat
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed, UnitStatus
 from quorate.files.cgroups import cgroup_directory, cgroup_pids, set_frozen
 from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
+from quorate.model.base import replace
 from quorate.model.resources.unit_analysis import UnitAnalysis
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.unit_stop import stop_and_verify_unit
@@ -256,7 +257,7 @@ async def _wait_for_any_exit(pids: list[int]) -> None:
     try:
         for pid in pids:
             try:
-                pidfds.append(os.pidfd_open(pid))
+                pidfds.append(_compat.pidfd_open(pid))
             except ProcessLookupError:
                 return
             loop.add_reader(pidfds[-1], ended.set)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from graphlib import TopologicalSorter
 from typing import Final
 
 from quorate.model.base import LocalValue
@@ -296,14 +297,9 @@ def _dependency_layout(
     """Lay out the dependency graph: return the resources (dependents first), their columns, and the edges."""
     needs = {one.resource: set(one.depends_on) for one in found}
     depth = dict[str, int]()
-
-    def depth_of(name: str) -> int:
-        if name not in depth:
-            depth[name] = 0  # also breaks a cycle, which the cluster rejects anyway
-            depth[name] = 1 + max((depth_of(one) for one in needs.get(name, ())), default=0)
-        return depth[name]
-
-    ordered = tuple(sorted(needs, key=lambda name: (-depth_of(name), name)))
+    for name in TopologicalSorter(needs).static_order():
+        depth[name] = 1 + max((depth[one] for one in needs.get(name, ())), default=0)
+    ordered = tuple(sorted(needs, key=lambda name: (-depth[name], name)))
     rows = {name: row for row, name in enumerate(ordered)}
     same_depth: Mapping[int, list[str]] = {
         level: [name for name in ordered if depth[name] == level] for level in depth.values()
