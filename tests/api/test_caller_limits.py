@@ -22,7 +22,8 @@ from quorate.api.app import build_app
 from quorate.api.caller_limits import MAX_THREADS_PER_CALLER
 from quorate.api.forwarding import Forwarder
 from quorate.api.routes import ROUTES
-from quorate.control.execution.access import Caller, Role
+from quorate.control.execution.access import Caller
+from quorate.model.security.users import Role
 from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.resources.ocf import metadata
 from quorate.runtime.clock import boot_time_s

@@ -68,7 +68,8 @@ def path(network: str, *, heard: bool = True, loses_large_packets: bool = False)
 @pytest.mark.parametrize("first", [path("a", heard=False), path("a", loses_large_packets=True)])
 async def test_request_is_forwarded_over_a_working_network_first(tmp_path: Path, first: PathState) -> None:
     async with node2(tmp_path) as (spec, certificate, asked):
-        assert await Forwarder(certificate, lambda: (first, path("b"))).query(spec, "/v1/me", None) == b"{}"
+        forwarder = Forwarder(certificate, lambda: (first, path("b")))
+        assert await forwarder.forward(spec, "GET", "/v1/me", b"", None) == (200, b"{}")
     assert asked == [spec.addresses["b"]]
 
 

@@ -28,13 +28,15 @@ from starlette.routing import Route as ServedRoute
 
 from quorate.api import caller_limits, forwarding, routes
 from quorate.api.app import build_app
-from quorate.api.call import SINGLE_CHANGE_HANDLERS, WRITE_QUERY_PARAMETERS
+from quorate.api.call import SINGLE_CHANGE_HANDLERS
 from quorate.api.inputs import MAX_JSON_VALUES_PER_BODY
 from quorate.api.routes import MAX_BODY_BYTES, ROUTES, Route
 from quorate.control.events.event import ClusterEvent
-from quorate.control.execution.access import Role
 from quorate.control.queries.properties import precompute_properties
+from quorate.model.security.users import Role
 from quorate.runtime.threads import in_thread
+from quorate.schema import api, internal_api
+from quorate.schema.api_operation import WRITE_QUERY_PARAMETERS
 from quorate.schema.users import SignInRequest
 
 pytestmark = [pytest.mark.no_cover, pytest.mark.timeout(900)]  # an administrator sends hundreds of large bodies
@@ -173,20 +175,20 @@ async def send_cheaply(http: httpx2.AsyncClient, steps_s: list[float], method: s
 
 
 async def test_headers_and_routes_outside_the_table_cost_little(tmp_path: Path, steps_s: list[float]) -> None:
-    paths = (routes.EVENTS_PATH, routes.METRICS_PATH, routes.OPENAPI_PATH)
+    paths = (api.WATCH_EVENTS.path, routes.METRICS_PATH, routes.OPENAPI_PATH)
     forwarded = (forwarding.ON_BEHALF_OF_HEADER, forwarding.ROLE_HEADER, forwarding.CREDENTIAL_HEADER)
     async with rest_server(tmp_path) as rest, rest.remote("viewer") as http:
         served = build_app(rest.world, forwarding.Forwarder(None, rest.world.paths)).routes
         others = {one.path for one in served if isinstance(one, ServedRoute)} - {route.path for route in ROUTES}
-        assert others == {*paths, routes.SIGN_IN_PATH}, "a new route needs hostile input, too"
+        assert others == {*paths, internal_api.SIGN_IN.path}, "a new route needs hostile input, too"
         texts = (*hostile_texts(5000)[SEED % 8 :: 8], "1" * 5000, "text/plain; width=" + "1" * 5000)
         for path in paths:
             await send_cheaply(http, steps_s, "GET", path, params={texts[0]: "x"}, content=bytes(60_000))
         for text in texts:
-            for name in routes.EVENT_QUERY_PARAMETERS:
-                await send_cheaply(http, steps_s, "GET", routes.EVENTS_PATH, params={"idle_s": "0", name: text})
+            for name in api.WATCH_EVENTS.query:
+                await send_cheaply(http, steps_s, "GET", api.WATCH_EVENTS.path, params={"idle_s": "0", name: text})
             for name in ("accept", "authorization", "host", "origin", "sec-fetch-site", "last-event-id", *forwarded):
-                path = f"{routes.EVENTS_PATH}?idle_s=0" if name == "last-event-id" else "/v1/cluster"
+                path = f"{api.WATCH_EVENTS.path}?idle_s=0" if name == "last-event-id" else "/v1/cluster"
                 await send_cheaply(http, steps_s, "GET", path, headers={name.encode(): text.encode()})
         with contextlib.suppress(httpx2.TransportError):  # the server can close the connection before it has read all
             assert (await http.get("/v1/me", headers={"accept": "a," * 500_000})).status_code == 400
@@ -198,9 +200,9 @@ async def test_signing_in_and_out_costs_little(browser: Browser, tmp_path: Path,
     async with httpx2.AsyncClient(transport=transport, base_url="http://service", timeout=60) as http:
         for number, body in enumerate(hostile(msgspec.inspect.type_info(SignInRequest), texts, 30_000)):
             fresh = {"source": f"192.0.2.{number}"}  # an address with wrong passwords is refused early
-            assert await send_cheaply(http, steps_s, "POST", routes.SIGN_IN_PATH, json=fresh | body) == 403
+            assert await send_cheaply(http, steps_s, "POST", internal_api.SIGN_IN.path, json=fresh | body) == 403
         session = {"authorization": f"Bearer {'a.' * 5000}"}
-        assert await send_cheaply(http, steps_s, "DELETE", routes.SIGN_IN_PATH, headers=session) == 403
+        assert await send_cheaply(http, steps_s, "DELETE", internal_api.SIGN_IN.path, headers=session) == 403
     assert not browser.world.view.sessions
 
 

@@ -32,10 +32,12 @@ from quorate.api.forwarding import Forwarder
 from quorate.api.inputs import parse_body
 from quorate.api.openapi.descriptions import REQUEST_EXAMPLES
 from quorate.api.openapi.document import build_openapi_document
-from quorate.api.routes import EVENTS_PATH, ROUTES
-from quorate.control.execution.access import Caller, Role
+from quorate.api.routes import ROUTES
+from quorate.control.execution.access import Caller
 from quorate.model.base import Value, encode
 from quorate.model.records import Delete, Put
+from quorate.model.security.users import Role
+from quorate.schema import api
 
 PROGRAM: Final[dict[str, Any]] = {
     "type": "generic_application",
@@ -65,7 +67,7 @@ CONFIG: Final = Config.from_dict({
     "dictionaries": {"words": {"values": list(WORDS)}},
     "generation": {"dictionaries": {"string": {"dictionary": "words", "probability": 0.5}}},
 })  # fmt: skip
-LABELS: Final = [*(f"{route.method} {route.path}" for route in ROUTES), f"GET {EVENTS_PATH}"]
+LABELS: Final = [*(f"{route.method} {route.path}" for route in ROUTES), f"GET {api.WATCH_EVENTS.path}"]
 CHECKS: Final[list[CheckFunction]] = [
     checks.status_code_conformance,
     checks.content_type_conformance,

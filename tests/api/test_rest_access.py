@@ -13,18 +13,13 @@ from starlette.routing import Route
 
 from quorate.api.app import MAX_REJECTION_LOG_CHARS, MAX_SIMULTANEOUS_JOINS, build_app
 from quorate.api.forwarding import Forwarder
-from quorate.api.routes import (
-    EVENTS_PATH,
-    MAX_UNPRIVILEGED_BODY_BYTES,
-    METRICS_PATH,
-    OPENAPI_PATH,
-    ROUTES,
-    SIGN_IN_PATH,
-)
+from quorate.api.routes import MAX_UNPRIVILEGED_BODY_BYTES, METRICS_PATH, OPENAPI_PATH, ROUTES
 from quorate.control.execution import executor
-from quorate.control.execution.access import Role, local_caller
+from quorate.control.execution.access import local_caller
 from quorate.model import keys
 from quorate.model.security.shared_keys import KeyRotation
+from quorate.model.security.users import Role
+from quorate.schema import api, internal_api
 
 
 @pytest.fixture
@@ -50,19 +45,21 @@ def test_other_local_users_have_no_role_unless_the_node_runs_as_them() -> None:
 @pytest.mark.conformance("AP-03", "MV-11")
 async def test_every_route_refuses_callers_below_its_role(rest: Rest, role: str) -> None:
     granted, needed = Role[role.upper()], {(route.method, route.path): route.role for route in ROUTES}
-    needed |= {("GET", path): Role.VIEWER for path in (EVENTS_PATH, OPENAPI_PATH, METRICS_PATH)}
+    needed |= {("GET", path): Role.VIEWER for path in (api.WATCH_EVENTS.path, OPENAPI_PATH, METRICS_PATH)}
     async with rest.remote(role) as http:
         assert (await http.get("/v1/me")).json()["role"] == role
         for route in build_app(rest.world, Forwarder(None, rest.world.paths)).routes:
             assert isinstance(route, Route)
-            if route.path == SIGN_IN_PATH:
+            if route.path == internal_api.SIGN_IN.path:
                 continue  # only the console can use it
             path = route.path.replace("{name}", "nothing")
             if path.endswith("replace-keys") and granted is Role.ADMINISTRATOR:
                 path += "?preview=true"  # while keys are replaced no token is made
             for method in (route.methods or set()) - {"HEAD"}:
                 async with http.stream(method, path, content=b"{}") as answer:
-                    if route.path != EVENTS_PATH or answer.status_code == 403:  # the stream of events has no end
+                    if (
+                        route.path != api.WATCH_EVENTS.path or answer.status_code == 403
+                    ):  # the stream of events has no end
                         await answer.aread()  # otherwise the next request needs a new connection
                     if route.path == "/v1/keys":
                         assert answer.status_code == 403, "only nodes get them"

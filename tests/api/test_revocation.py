@@ -14,7 +14,6 @@ from servers.rest_server import Rest, codes, rest_server
 
 from quorate.adapters import pki
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
-from quorate.api.routes import SIGN_IN_PATH
 from quorate.api.sign_in import MAX_SIGN_IN_LINKS_PER_MINUTE
 from quorate.control.cluster.users import revoke_user
 from quorate.control.execution.caller_context import restrict_context
@@ -26,6 +25,7 @@ from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE, PROTOCOL_RELE
 from quorate.model.records import Delete, Put
 from quorate.model.security.sessions import PasswordRecord
 from quorate.model.security.users import UserCertificate
+from quorate.schema import internal_api
 from quorate.wire.join_token import decode_token
 
 PASSWORD = {"password": "correct horse battery", "role": "administrator"}
@@ -61,7 +61,9 @@ async def in_session(rest: Rest, method: str, path: str, body: object) -> tuple[
         transport = httpx2.AsyncHTTPTransport(uds=str(socket))
         async with httpx2.AsyncClient(transport=transport, base_url="http://local") as http:
             given = {"source": "192.0.2.1", "name": "ann", "password": PASSWORD["password"]}
-            http.headers["authorization"] = f"Bearer {(await http.post(SIGN_IN_PATH, json=given)).json()['session']}"
+            http.headers["authorization"] = (
+                f"Bearer {(await http.post(internal_api.SIGN_IN.path, json=given)).json()['session']}"
+            )
             revisions = revoke_before_next_commit(rest)
             return await http.request(method, path, json=body), revisions
     finally:

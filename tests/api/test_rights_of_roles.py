@@ -15,15 +15,17 @@ from in_memory.commands_run import make_group, make_resource
 from servers.rest_server import Rest, codes, rest_server
 
 from quorate.api.forwarding import ON_BEHALF_OF_HEADER, ROLE_HEADER
-from quorate.api.routes import EVENTS_PATH, METRICS_PATH, ROUTES, Route
-from quorate.control.execution.access import Caller, Role
+from quorate.api.routes import METRICS_PATH, ROUTES, Route
+from quorate.control.execution.access import Caller
 from quorate.control.execution.caller_context import restrict_context
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
+from quorate.model.security.users import Role
 from quorate.resources import BUILT_IN_TYPES, find_manifest
+from quorate.schema import api
 
 MODULE = "bait.module:Type"
 FILE = json.dumps({"groups": {"web": {"resources": {name: {"type": MODULE} for name in ("site", "new")}}}})
@@ -209,9 +211,9 @@ async def test_forwarded_request_has_only_the_role_of_its_caller_and_never_gets_
         async with _as_node(rest, {ON_BEHALF_OF_HEADER: "ann", ROLE_HEADER: role.name.lower()}) as http:
             for route in ROUTES:
                 answer = await http.request(route.method, route.path.format(name=1), content=b"{}")
-                may = route.runs_on_named_node and route.role <= role
+                may = route.operation.runs_on_named_node and route.role <= role
                 assert (answer.status_code != 403) == may, (role, route.path, answer.text)
-            for path in (EVENTS_PATH, METRICS_PATH):
+            for path in (api.WATCH_EVENTS.path, METRICS_PATH):
                 assert codes(await http.get(path)) == {"not_forwardable"}
     async with _as_node(rest, {ON_BEHALF_OF_HEADER: "ann"}) as without_role:
         for path in ("/v1/nodes/1/facts", "/v1/keys"):

@@ -11,7 +11,7 @@ from in_memory.commands_run import make_group, make_resource
 from servers.rest_server import Rest, rest_server
 
 from quorate.api.routes import METRICS_PATH, ROUTES, Route
-from quorate.control.execution.access import Role
+from quorate.model.security.users import Role
 from quorate.node.config.paths import FilePaths
 
 FIRST = {"pdu": "fence-1111", "chat": "token-1111", "site": "own-11111111", "other": "other-1111"}

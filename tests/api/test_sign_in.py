@@ -18,7 +18,6 @@ from starlette.routing import Route
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
-from quorate.api.routes import SIGN_IN_PATH
 from quorate.api.sign_in import ATTEMPTS_BEFORE_BACKOFF, FAILED_ATTEMPT_TTL_S, MAX_SIGN_IN_BACKOFF_S, SignInBackoff
 from quorate.control.backup.backup import take_backup
 from quorate.control.cluster import sessions
@@ -29,6 +28,7 @@ from quorate.model.base import replace
 from quorate.model.security.sessions import SESSION_IDLE_TIMEOUT_S, SESSION_TTL_S, SIGN_IN_LINK_TTL_S
 from quorate.model.security.users import UserCertificate
 from quorate.model.text.log_rate_limit import MAX_LINES_PER_PERIOD
+from quorate.schema import internal_api
 from quorate.wire.backup_archive import read_archive
 
 PASSWORD = "correct horse battery"
@@ -58,7 +58,7 @@ class Console:
 
     async def sign_in(self, **given: str) -> httpx2.Response:
         async with self.client() as http:
-            return await http.post(SIGN_IN_PATH, json={"source": "192.0.2.1", **given})
+            return await http.post(internal_api.SIGN_IN.path, json={"source": "192.0.2.1", **given})
 
     async def session(self, **given: str) -> str:
         answer = await self.sign_in(**given)
@@ -89,7 +89,7 @@ async def refused_everywhere(console: Console, session: str | None) -> None:
     async with console.client(session) as http:
         for route in build_app(console.world, Forwarder(None, console.world.paths)).routes:
             assert isinstance(route, Route)
-            if "join" in route.path or "witness" in route.path or route.path == SIGN_IN_PATH:
+            if "join" in route.path or "witness" in route.path or route.path == internal_api.SIGN_IN.path:
                 continue  # these need no role
             for method in (route.methods or set()) - {"HEAD"}:
                 answer = await http.request(method, route.path.replace("{name}", "1"), content=b"{}")

@@ -26,6 +26,7 @@ from quorate.client.endpoints import find_endpoints, no_connection_problem
 from quorate.client.key_pinning import PinnedKeysSSLContext
 from quorate.model.base import replace
 from quorate.model.problems import Refused
+from quorate.schema import api
 from quorate.schema.events import Event
 from quorate.schema.objects import WhoAmI
 
@@ -207,8 +208,6 @@ def test_response_of_an_unknown_server_cannot_fill_the_memory(
 ) -> None:
     head = f"HTTP/1.1 200 OK\r\nContent-Encoding: {encoding}\r\nContent-Length: {len(body)}\r\n\r\n".encode()
 
-    asked = WhoAmI(name="", role="", node="")
-
     def serve() -> None:
         link, _ = listener.accept()
         with link, contextlib.suppress(OSError):
@@ -222,7 +221,7 @@ def test_response_of_an_unknown_server_cannot_fill_the_memory(
         tracemalloc.start()
         with pytest.raises(problem):
             post_without_retry(
-                f"http://127.0.0.1:{listener.getsockname()[1]}", ssl.create_default_context(), "/", asked, WhoAmI
+                f"http://127.0.0.1:{listener.getsockname()[1]}", ssl.create_default_context(), api.WHO_AM_I()
             )
         peak_bytes = tracemalloc.get_traced_memory()[1]
         tracemalloc.stop()

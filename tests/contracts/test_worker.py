@@ -18,8 +18,9 @@ from loop_clock import leap
 from servers.rest_server import SITE, rest_server
 
 from quorate.adapters.worker.process import JOB_CANCEL_GRACE_S, WORKER_IDLE_TIMEOUT_S, WorkerLimits, WorkerProcess
-from quorate.control.execution.access import ANONYMOUS_CALLER, Role, require_role
+from quorate.control.execution.access import ANONYMOUS_CALLER, require_role
 from quorate.model.problems import Refused
+from quorate.model.security.users import Role
 from quorate.ports.worker import Worker, pass_by_reference
 from quorate.runtime.threads import cpu_time_callback
 

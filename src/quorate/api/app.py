@@ -17,7 +17,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse, Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
-from quorate.api.call import SINGLE_CHANGE_HANDLERS, ApiCall, NodeQuerier, NoInput
+from quorate.api.call import SINGLE_CHANGE_HANDLERS, ApiCall, NodeQuerier, ResponseT
 from quorate.api.caller_limits import CallerLimiter, CancelOnDisconnect
 from quorate.api.forwarding import Forwarder, forwarded_caller
 from quorate.api.inputs import (
@@ -29,26 +29,13 @@ from quorate.api.inputs import (
 )
 from quorate.api.metrics import METRICS_CONTENT_TYPE, render_metrics
 from quorate.api.query_parameters import check_query
-from quorate.api.routes import (
-    CONFIG_COMPARE_PATH,
-    EVENT_QUERY_PARAMETERS,
-    EVENTS_PATH,
-    FORECAST_PATH,
-    MAX_BODY_BYTES,
-    MAX_UNPRIVILEGED_BODY_BYTES,
-    METRICS_PATH,
-    OPENAPI_PATH,
-    ROUTES,
-    SIGN_IN_LINK_PATH,
-    SIGN_IN_PATH,
-    Route,
-)
+from quorate.api.routes import MAX_BODY_BYTES, MAX_UNPRIVILEGED_BODY_BYTES, METRICS_PATH, OPENAPI_PATH, ROUTES, Route
 from quorate.api.sign_in import SessionManager
 from quorate.api.stream import stream_changes, stream_events
 from quorate.api.text_views import check_text_list_size, render_text, requested_text_width
 from quorate.api.worker_jobs import RawRequest, build_dry_run_response, encode_openapi_document, handle_read_request
 from quorate.control.events.stream import EventContext
-from quorate.control.execution.access import ANONYMOUS_CALLER, Caller, Role, require_role
+from quorate.control.execution.access import ANONYMOUS_CALLER, Caller, require_role
 from quorate.control.execution.caller_context import restrict_context
 from quorate.control.execution.executor import ChangeOutcomeUnknown, DryRunFinished, TemporarilyRefused
 from quorate.control.execution.lookup import find_node, find_or_refuse
@@ -66,9 +53,12 @@ from quorate.model.base import Value, decode, encode_all_fields, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.messages.catalogue import http_status
 from quorate.model.problems import Problem, Refused, error, quote_name
+from quorate.model.security.users import Role
 from quorate.ports.worker import Worker
 from quorate.runtime.routes import Route as StarletteRoute
 from quorate.runtime.threads import in_thread
+from quorate.schema import api, internal_api
+from quorate.schema.api_operation import ApiOperation, ApiRequest, NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.problems import ProblemDocument
 from quorate.schema.properties import PropertyList
@@ -105,17 +95,20 @@ def build_app(context: EventContext, forwarder: Forwarder) -> Starlette:
     def starlette_route(method: str, path: str, endpoint: Endpoint, role: Role = Role.VIEWER) -> StarletteRoute:
         return StarletteRoute(path, _EndpointWrapper(path, role, endpoint, sign_ins, limits), methods=[method])
 
+    def served(operation: ApiOperation[Any, Value], endpoint: Endpoint) -> StarletteRoute:
+        return starlette_route(operation.method, operation.path, endpoint, operation.role)
+
     routes = [
         starlette_route(
             route.method, route.path, _make_endpoint(context, forwarder, route, join_slots), route.preview_role
         )
         for route in ROUTES
     ]
-    routes.append(starlette_route("GET", EVENTS_PATH, _events_endpoint(context)))
+    routes.append(served(api.WATCH_EVENTS, _events_endpoint(context)))
     routes.append(starlette_route("GET", OPENAPI_PATH, _openapi_endpoint(context)))
     routes.append(starlette_route("GET", METRICS_PATH, _metrics_endpoint(context)))
-    routes.append(starlette_route("POST", SIGN_IN_PATH, _sign_in_endpoint(sign_ins), Role.NOBODY))
-    routes.append(starlette_route("DELETE", SIGN_IN_PATH, _sign_out_endpoint(sign_ins)))
+    routes.append(served(internal_api.SIGN_IN, _sign_in_endpoint(sign_ins)))
+    routes.append(served(internal_api.SIGN_OUT, _sign_out_endpoint(sign_ins)))
     app = Starlette(routes=routes, exception_handlers={HTTPException: _no_route})
     app.router.redirect_slashes = False  # a redirect would be a response without a problem list
     return app
@@ -150,7 +143,7 @@ def _make_endpoint(
             return await _respond_in_worker(context, route, request, data, text_width)
         limited, query_node = restrict_context(caller, context), _node_querier(forwarder, caller)
         checks_preview = bool(request.query_params.get("if_preview")) and not is_preview
-        if route.runs_on_named_node and not caller.is_forwarded and not is_preview:
+        if route.operation.runs_on_named_node and not caller.is_forwarded and not is_preview:
             if checks_preview:  # the target node does not know which preview the caller saw
                 await _check_preview(
                     route, ApiCall(limited, caller, request.path_params, {}, NoInput(), query_node), request
@@ -198,7 +191,7 @@ def _text_width(context: EventContext, route: Route, request: Request) -> int | 
     """Return the line width that the Accept header requests for plain text, or None for JSON. May raise Refused."""
     text_width = None if route.changes else requested_text_width(request.headers.get("accept", ""))
     if text_width is not None:
-        if route.runs_on_named_node:  # the request may be forwarded, and the other node responds with JSON
+        if route.operation.runs_on_named_node:  # the request may be forwarded, and the other node responds with JSON
             raise Refused([error("view_without_text", where="accept")])
         check_text_list_size(route.path, context.view, parse_limit_parameter(request.query_params.get("limit")))
     return text_width
@@ -217,9 +210,9 @@ async def _respond_in_worker(
 
 def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
     """Choose the worker process for a request. Forecasts and configuration diffs are slow, so they have their own."""
-    if route.path == FORECAST_PATH:
+    if route.operation is api.FORECAST:
         return context.workers["forecast" if caller.role > Role.VIEWER else "viewer-forecast"]
-    if route.path == CONFIG_COMPARE_PATH and caller.role is Role.ADMINISTRATOR:
+    if route.operation is api.COMPARE_CONFIGURATION and caller.role is Role.ADMINISTRATOR:
         return context.workers["plans"]
     return worker_for_caller(caller, context)
 
@@ -277,11 +270,11 @@ def _node_querier(forwarder: Forwarder, caller: Caller) -> NodeQuerier:
     """Return a function that queries other nodes, with a short timeout in case a node is unreachable."""
 
     async def query_node(
-        node: NodeSpec, path: str, body: bytes, timeout_s: float = NODE_QUERY_TIMEOUT_S
-    ) -> bytes | None:
+        node: NodeSpec, request: ApiRequest[ResponseT], timeout_s: float = NODE_QUERY_TIMEOUT_S
+    ) -> ResponseT | None:
         try:
             async with asyncio.timeout(timeout_s):
-                return await forwarder.query(node, path, caller, body)
+                return await forwarder.query(node, request, caller)
         except TimeoutError:
             return None
 
@@ -301,7 +294,7 @@ async def _forward_to_node(
     wait_s = parse_seconds_parameter(request.query_params.get("wait_s"), "wait_s")
     reason = request.query_params.get("reason", "")
     # Keep caller-supplied text out of the path, so that the caller cannot choose the route on the other node.
-    target = route.path.format(name=node.node) + (f"?reason={quote(reason)}" if reason else "")
+    target = route.operation.path_for(str(node.node)) + (f"?reason={quote(reason)}" if reason else "")
     member = context.view.authority.members.get(node.node)
     previous = member.record.incarnation if member is not None else ""
     try:
@@ -328,7 +321,7 @@ async def _forward_to_node(
 
 def _events_endpoint(context: EventContext) -> Endpoint:
     async def endpoint(request: Request) -> Response:
-        check_query(request.query_params, EVENT_QUERY_PARAMETERS)
+        check_query(request.query_params, api.WATCH_EVENTS.query)
         if parse_flag_parameter(request.query_params.get("changes"), "changes"):
             stream = stream_changes(context.events)
         else:
@@ -419,7 +412,7 @@ class _EndpointWrapper:
                 if pattern not in _FORWARDED_PATHS:
                     raise Refused([error("not_forwardable")])  # noqa: TRY301 - it is answered like all refusals
             share = request.state.share = until_sent.enter_context(self._limits.admit(authenticated_caller(request)))
-            if pattern == SIGN_IN_LINK_PATH:
+            if pattern == api.CREATE_SIGN_IN_LINK.path:
                 sign_ins.count_link(authenticated_caller(request))
             request.state.departure = departure = CancelOnDisconnect(
                 request.scope["state"].get("closed") or asyncio.Event()
@@ -446,8 +439,8 @@ class _EndpointWrapper:
             return _problem_response((_INTERNAL_ERROR,), 500)
 
 
-_JOIN_PATHS: Final = {"/v1/join", "/v1/witness-join"}
-_FORWARDED_PATHS: Final = {route.path for route in ROUTES if route.runs_on_named_node}
+_JOIN_PATHS: Final = {internal_api.JOIN_AS_NODE.path, internal_api.JOIN_AS_WITNESS.path}
+_FORWARDED_PATHS: Final = {route.path for route in ROUTES if route.operation.runs_on_named_node}
 
 
 def _log_refusal(request: Request, refused: Refused) -> None:

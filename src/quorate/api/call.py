@@ -32,24 +32,24 @@ from quorate.model.base import LocalValue, Value, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error, quote_name
 from quorate.ports.worker import Worker
+from quorate.schema.api_operation import WRITE_QUERY_PARAMETERS, ApiRequest, NoInput
 from quorate.schema.changes import ChangeResponse
 
 InputT = TypeVar("InputT", bound=Value)
+ResponseT = TypeVar("ResponseT", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
 ConditionFactory = Callable[[ClusterView, ChangeResult], WaitCondition]
 """Returns the condition that is met when a change has taken effect."""
 
 
 class NodeQuerier(Protocol):
-    """Queries another node: GET if the body is empty, otherwise POST."""
+    """Queries another node."""
 
-    def __call__(self, node: NodeSpec, path: str, body: bytes, /, timeout_s: float = ...) -> Awaitable[bytes | None]:
-        """Return the other node's response body, or None on timeout or error. The default timeout is short."""
+    def __call__(
+        self, node: NodeSpec, request: ApiRequest[ResponseT], /, timeout_s: float = ...
+    ) -> Awaitable[ResponseT | None]:
+        """Return the other node's response, or None on timeout or error. The default timeout is short."""
         ...
-
-
-class NoInput(Value, frozen=True, kw_only=True):
-    """The input type of a route without a request body."""
 
 
 def until_committed(view: ClusterView, done: ChangeResult) -> WaitCondition:
@@ -227,17 +227,6 @@ def _lazy_condition(until: ConditionFactory, done: ChangeResult) -> WaitConditio
     return check
 
 
-WRITE_QUERY_PARAMETERS: Final = ("reason", "wait_s", "preview", "if_preview", "change_id", "follow")
-"""The query parameters of every route that changes something.
-
-A client that retries a request sends the same `change_id`. With `follow`, the request changes nothing and only waits
-for the effect of change `change_id` on the object with that id."""
-
-
-PAGINATION_PARAMETERS: Final = ("text", "after", "limit")
-"""The query parameters for filtering and paginating a list of named objects."""
-
-
 SINGLE_CHANGE_HANDLERS: Final[set[Callable[[Any], Awaitable[Value]]]] = set()
 """The handlers that make exactly one change, with `ApiCall.run_change`. Such changes can be batched."""
 HandlerT = TypeVar("HandlerT", bound=Callable[[Any], Awaitable[Value]])
@@ -272,32 +261,45 @@ def command_handler(
     return single_change_handler(handler)
 
 
-def query_handler(query: Callable[..., Value | Awaitable[Value]]) -> Callable[[ApiCall[NoInput]], Awaitable[Value]]:
+def query_handler(query: Callable[..., ResponseT]) -> Callable[[ApiCall[NoInput]], Awaitable[ResponseT]]:
     """Turn a read-only function into an API handler. `query` gets the node's context and the URL's object name."""
 
     @functools.wraps(query)
-    async def handler(call: ApiCall[NoInput]) -> Value:
-        result = query(call.context, *call.path.values())
-        return result if isinstance(result, Value) else await result
+    async def handler(call: ApiCall[NoInput]) -> ResponseT:
+        return query(call.context, *call.path.values())
 
     return handler
 
 
-def threaded_handler(query: Callable[[ReadContext], Value]) -> Callable[[ApiCall[NoInput]], Awaitable[Value]]:
+def async_query_handler(
+    query: Callable[..., Awaitable[ResponseT]],
+) -> Callable[[ApiCall[NoInput]], Awaitable[ResponseT]]:
+    """Like `query_handler`, for a coroutine function."""
+
+    @functools.wraps(query)
+    async def handler(call: ApiCall[NoInput]) -> ResponseT:
+        return await query(call.context, *call.path.values())
+
+    return handler
+
+
+def threaded_handler(query: Callable[[ReadContext], ResponseT]) -> Callable[[ApiCall[NoInput]], Awaitable[ResponseT]]:
     """Return an API handler that runs `query` in a thread. Use it for queries that are slow in a large cluster."""
 
     @functools.wraps(query)
-    async def handler(call: ApiCall[NoInput]) -> Value:
+    async def handler(call: ApiCall[NoInput]) -> ResponseT:
         return await run_in_thread(query, call.context)
 
     return handler
 
 
-def paged_handler(query: Callable[[ReadContext, PageRequest], Value]) -> Callable[[ApiCall[NoInput]], Awaitable[Value]]:
+def paged_handler(
+    query: Callable[[ReadContext, PageRequest], ResponseT],
+) -> Callable[[ApiCall[NoInput]], Awaitable[ResponseT]]:
     """Return a handler for a paginated list. The query runs in a thread."""
 
     @functools.wraps(query)
-    async def handler(call: ApiCall[NoInput]) -> Value:
+    async def handler(call: ApiCall[NoInput]) -> ResponseT:
         return await run_in_thread(lambda context: query(context, call.page), call.context)
 
     return handler

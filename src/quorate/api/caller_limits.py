@@ -13,8 +13,9 @@ from typing import Any, Final, TypeVar
 
 from starlette.requests import ClientDisconnect
 
-from quorate.control.execution.access import Caller, Role
+from quorate.control.execution.access import Caller
 from quorate.model.problems import Refused, error
+from quorate.model.security.users import Role
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import first_completed
 from quorate.runtime.threads import ThreadLimiter, cpu_time_callback, use_thread_limiter, with_cpu_accounting

@@ -11,15 +11,18 @@ from typing import Final
 from urllib.parse import quote, unquote
 
 from quorate.certificates import parse_certificate
-from quorate.control.execution.access import Caller, Role
+from quorate.control.execution.access import Caller
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.network.paths import PathState, rank_networks
+from quorate.model.base import CorruptData, decode
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessPeerNode
+from quorate.model.security.users import Role
 from quorate.runtime.http_clients import HttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse
 from quorate.runtime.overriding import override
+from quorate.schema.api_operation import ApiRequest, ResponseT_co
 
 ON_BEHALF_OF_HEADER: Final = "x-quorate-on-behalf-of"
 ROLE_HEADER: Final = "x-quorate-role"
@@ -59,16 +62,16 @@ class Forwarder:
         self._certificate = certificate
         self._paths = paths
 
-    async def query(self, node: NodeSpec, path: str, caller: Caller | None, body: bytes = b"") -> bytes | None:
-        """Return another node's response body, or None if the node does not respond or rejects the request.
-
-        The method is GET if the body is empty, otherwise POST.
-        """
+    async def query(
+        self, node: NodeSpec | WitnessPeerNode, request: ApiRequest[ResponseT_co], caller: Caller | None
+    ) -> ResponseT_co | None:
+        """Return another node's response, or None if the node does not respond or rejects the request."""
+        operation = request.operation
         try:
-            status, response = await self.forward(node, "POST" if body else "GET", path, body, caller)
-        except (TemporarilyRefused, ChangeOutcomeUnknown):
+            status, response = await self.forward(node, operation.method, request.path, request.content or b"", caller)
+            return decode(response, operation.response_type, node.name) if status == HTTPStatus.OK else None
+        except (TemporarilyRefused, ChangeOutcomeUnknown, CorruptData):
             return None
-        return response if status == HTTPStatus.OK else None
 
     async def forward(
         self, node: NodeSpec | WitnessPeerNode, method: str, target: str, body: bytes, caller: Caller | None

@@ -12,6 +12,7 @@ from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.problems import Refused, error, quote_name
+from quorate.schema import api
 
 MAX_TEXT_RESPONSE_ITEMS: Final = 500
 MAX_TEXT_RESPONSE_CHARS: Final = 64 << 10
@@ -40,9 +41,9 @@ def check_text_list_size(path: str, view: ClusterView, limit: int | None) -> Non
     `limit` is the requested page size. After this error, the CLI requests JSON instead.
     """
     objects = {
-        "/v1/cluster": len(view.stored_groups),
-        "/v1/groups": len(view.stored_groups),
-        "/v1/resources": len(view.stored_resources),
+        api.SHOW_CLUSTER.path: len(view.stored_groups),
+        api.LIST_GROUPS.path: len(view.stored_groups),
+        api.LIST_RESOURCES.path: len(view.stored_resources),
     }
     if min(objects.get(path, 0), limit or MAX_PAGE_SIZE) > MAX_TEXT_RESPONSE_ITEMS:
         raise _too_long()

@@ -23,6 +23,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, encode, encode_all_fields, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
+from quorate.schema.api_operation import ApiRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.objects import Freshness
 from quorate.schema.previews import Preview
@@ -63,7 +64,7 @@ async def _handle(context: Context, request: RawRequest) -> Value:
         )
 
 
-async def _query_unsupported(node: NodeSpec, path: str, body: bytes, /, timeout_s: float = 0.0) -> bytes | None:
+async def _query_unsupported(node: NodeSpec, request: ApiRequest[Value], /, timeout_s: float = 0.0) -> None:
     raise NotImplementedError
 
 

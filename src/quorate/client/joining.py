@@ -24,6 +24,8 @@ from quorate.model.cluster.enrolment import JOIN_TOO_SOON_ERROR_CODE, EnrolmentR
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessJoinRequest, WitnessJoinResponse
 from quorate.runtime.tls_socket import TlsSocket
+from quorate.schema import internal_api
+from quorate.schema.api_operation import ApiRequest
 from quorate.wire.join_token import JoinToken
 
 V = TypeVar("V", bound=Value)
@@ -37,12 +39,12 @@ class _UnknownCa(OSError):
 
 def enroll(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
     """Request to join the token's cluster as a node. May raise Refused or CallFailed."""
-    return _send(token, "/v1/join", request, EnrolmentResponse)
+    return _send(token, internal_api.JOIN_AS_NODE(body=request))
 
 
 def enroll_witness(token: JoinToken, request: WitnessJoinRequest) -> WitnessJoinResponse:
     """Request to join the token's cluster as its witness host. May raise Refused or CallFailed."""
-    return _send(token, "/v1/witness-join", request, WitnessJoinResponse)
+    return _send(token, internal_api.JOIN_AS_WITNESS(body=request))
 
 
 class _OutsideValidityPeriod(OSError):
@@ -53,7 +55,7 @@ class _OutsideValidityPeriod(OSError):
         self.problem = error("clock_outside_certificate", where="clock", now=now, begin=begin, end=end)
 
 
-def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -> V:
+def _send(token: JoinToken, request: ApiRequest[V]) -> V:
     """Send the request to the first responding node among those listed in the join token.
 
     Nothing is sent if any listed node's CA differs from the token's. The CA may have been rotated after an eviction,
@@ -64,7 +66,7 @@ def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -
     results = tuple(zip(token.endpoints, found, strict=True))
     why = [f"{host}:{port}: {problem}" for (host, port), problem in results if isinstance(problem, OSError)]
     if any(isinstance(one, _UnknownCa) for one in found):
-        command = "quorate token create" + (" --witness" if response_type is WitnessJoinResponse else "")
+        command = "quorate token create" + (" --witness" if isinstance(request.body, WitnessJoinRequest) else "")
         raise NoConnection([error("token_outdated", where="token", problems="; ".join(why), command=command)])
     for (host, port), ca in results:
         if isinstance(ca, OSError):
@@ -74,7 +76,7 @@ def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -
         context.sslsocket_class = TlsSocket
         context.load_verify_locations(cadata=ca)
         try:
-            return post_without_retry(url, context, path, request, response_type, server_name=NODE_TLS_SERVER_NAME)
+            return post_without_retry(url, context, request, server_name=NODE_TLS_SERVER_NAME)
         except NoConnection as problem:
             why.append(f"{host}:{port}: {problem}")
         except OutcomeUnknown as problem:

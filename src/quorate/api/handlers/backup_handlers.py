@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.adapters.encryption import keyring_from_text
-from quorate.api.call import ApiCall, NoInput
+from quorate.api.call import ApiCall
 from quorate.control.backup import backup
 from quorate.control.backup import restore as restoring
 from quorate.control.execution.executor import execute
@@ -12,6 +12,7 @@ from quorate.control.history import revert as reverting
 from quorate.model.backup.archive import BackupArchive, BackupRequest
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
 from quorate.model.history.changes import ConfigurationDiff, RevertRequest
+from quorate.schema.api_operation import NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.history import PastChanges
 

@@ -13,7 +13,7 @@ from uuid import UUID
 
 from quorate.api.call import SINGLE_CHANGE_HANDLERS, ApiCall, Command, ConditionFactory, until_committed
 from quorate.api.inputs import parse_fields
-from quorate.control.execution.access import Role, require_role
+from quorate.control.execution.access import require_role
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_group, find_resource
@@ -21,8 +21,10 @@ from quorate.control.execution.wait import WaitCondition, all_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, quote_name
+from quorate.model.security.users import Role
 from quorate.model.text.formatting import pluralize
 from quorate.runtime.overriding import override
+from quorate.schema import api
 from quorate.schema.changes import BatchRequest, ChangeRequest, ChangeResponse
 
 MAX_CHANGES_PER_BATCH: Final = 100
@@ -175,7 +177,7 @@ async def _collect(
     body = parse_fields(request.body, route.input_type)
     batched = _BatchedCall(call.context, call.caller, path, query, body, call.query_node)
     await route.handler(batched)
-    group = next(iter(path.values()), "") if route.path.startswith("/v1/groups/") else ""
+    group = next(iter(path.values()), "") if route.path.startswith(api.SHOW_GROUP.path) else ""
     return [replace(part, group=group) for part in batched.parts]
 
 

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from quorate.api.call import ApiCall, NoInput, single_change_handler, until_committed
+from quorate.api.call import ApiCall, single_change_handler, until_committed
 from quorate.api.handlers.path_handlers import with_path_warning
 from quorate.control.cluster import certificate, fence_devices, users
 from quorate.control.cluster import properties as cluster
 from quorate.control.cluster import quorum as quorum_setting
 from quorate.control.cluster import stop_and_destroy as cluster_stop
 from quorate.control.execution import wait
-from quorate.control.execution.access import Role
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import cache_freshness, freeze_context
@@ -23,8 +22,10 @@ from quorate.model.common_properties import find_common_property
 from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY, CLUSTER_PROPERTIES
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
+from quorate.model.security.users import Role
 from quorate.runtime.threads import in_thread
 from quorate.schema import objects as views
+from quorate.schema.api_operation import NoInput
 from quorate.schema.availability import AvailabilityList
 from quorate.schema.changes import ChangeResponse, PropertyChange
 from quorate.schema.cluster import CustomCertificate, DestroyRequest

@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from quorate.api.call import ApiCall, Command, NoInput
+from quorate.api.call import ApiCall, Command
 from quorate.api.handlers.configuration_input import read_configuration
 from quorate.api.handlers.preflight_handlers import (
     check_disks,
@@ -33,6 +33,7 @@ from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import CORE_GROUP_ID
 from quorate.ports.worker import pass_by_reference
 from quorate.runtime.threads import in_thread
+from quorate.schema.api_operation import NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.configuration import Configuration, ConfigurationDifference, ConfigurationRequest, ConfigurationText
 from quorate.schema.preflight import ResourcePreflightRequest

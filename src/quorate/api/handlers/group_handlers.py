@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from quorate.api.call import ApiCall, NoInput, single_change_handler, until_committed
+from quorate.api.call import ApiCall, single_change_handler, until_committed
 from quorate.api.handlers.preflight_handlers import (
     check_disks,
     check_properties,
@@ -31,6 +31,7 @@ from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.probation import health_check_digest
 from quorate.runtime.threads import in_thread
+from quorate.schema.api_operation import NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MaintenanceRequest, MoveRequest
 from quorate.schema.preflight import preflight_request

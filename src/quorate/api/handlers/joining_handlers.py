@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.api.call import ApiCall, NoInput
+from quorate.api.call import ApiCall
 from quorate.control.cluster.rotate_keys import key_rotation_outcome
 from quorate.control.execution.change import ChangeContext, Transaction
 from quorate.control.execution.executor import TemporarilyRefused, execute, execute_with_snapshot, new_change_context
@@ -25,6 +25,7 @@ from quorate.model.quorum.witness_host import (
     WitnessLogPosition,
 )
 from quorate.model.records import StoreSnapshot
+from quorate.schema.api_operation import NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.tokens import NewTokenResponse, TokenRequest
 from quorate.wire.join_token import SECRET_BYTES

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from quorate.api.call import ApiCall, NoInput, target_node_number
+from quorate.api.call import ApiCall, target_node_number
 from quorate.control.cluster import rotate_keys as replacing_keys
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeResult
@@ -17,10 +17,11 @@ from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries import paths as path_views
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.base import CorruptData, decode, replace
-from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.runtime.threads import in_thread
+from quorate.schema import internal_api
+from quorate.schema.api_operation import NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.cluster import KeysResponse
 from quorate.schema.networks import HeartbeatPathMatrix, NodeHeartbeatPaths
@@ -115,13 +116,8 @@ async def list_paths(call: ApiCall[NoInput]) -> HeartbeatPathMatrix:
 
     Every node that is up is queried.
     """
-
-    async def query(node: NodeSpec) -> NodeHeartbeatPaths | None:
-        response = await call.query_node(node, f"/v1/nodes/{node.node}/paths", b"")
-        try:
-            return decode(response, NodeHeartbeatPaths, node.name) if response is not None else None
-        except CorruptData:
-            return None
-
-    responses = await asyncio.gather(*(query(node) for node in path_views.running_peers(call.context)))
+    peers = path_views.running_peers(call.context)
+    responses = await asyncio.gather(
+        *(call.query_node(node, internal_api.LIST_NODE_PATHS(str(node.node))) for node in peers)
+    )
     return path_views.build_path_matrix(call.context, [one for one in responses if one is not None])

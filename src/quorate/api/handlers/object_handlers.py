@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from quorate.api.call import ApiCall, NoInput
+from quorate.api.call import ApiCall
 from quorate.control.queries import objects
+from quorate.schema.api_operation import NoInput
 from quorate.schema.objects import GroupView, NodeView, ResourceView
 
 

@@ -14,7 +14,7 @@ from quorate.control.groups.replicated_disks import disks_by_device
 from quorate.control.queries import resource_preflight as checks
 from quorate.core.placement.replicas import possible_owner_nodes
 from quorate.core.view.reasons import node_name
-from quorate.model.base import CorruptData, decode, encode, replace
+from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.resources.node_check import (
@@ -30,6 +30,7 @@ from quorate.model.resources.units import unit_name_of_type
 from quorate.model.resources.workload import ResourceSpec
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
+from quorate.schema import internal_api
 from quorate.schema.preflight import ResourcePreflightRequest, ResourcePreflightResponse
 
 FIRST_RESPONSE_TIMEOUT_S: Final = 2.0
@@ -95,11 +96,9 @@ async def _query_nodes(
         own = replace(preflight, stored_properties=effective_values(preflight.properties, node.name))
         if node.node == context.node:
             return await context.check_node(replace(own, node=node.name))
-        response = await call.query_node(node, f"/v1/nodes/{node.node}/can-run", encode(own), LONG_PREFLIGHT_TIMEOUT_S)
-        try:
-            return decode(response, PreflightResult, node.name) if response is not None else None
-        except CorruptData:
-            return None
+        return await call.query_node(
+            node, internal_api.RUN_NODE_PREFLIGHT(str(node.node), body=own), LONG_PREFLIGHT_TIMEOUT_S
+        )
 
     timeouts_s = (
         (LONG_PREFLIGHT_TIMEOUT_S, LONG_PREFLIGHT_TIMEOUT_S)

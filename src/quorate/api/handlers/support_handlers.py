@@ -5,15 +5,17 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from quorate.api.call import ApiCall, NoInput
+from quorate.api.call import ApiCall
 from quorate.api.inputs import parse_limit_parameter
 from quorate.control.cluster import alert_receivers
 from quorate.control.execution.lookup import find_instance_resource, find_or_refuse, parse_uint
-from quorate.model.base import CorruptData, decode, encode, replace
+from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.resources.clones import instance_node, strip_instance_suffix
+from quorate.schema import internal_api
 from quorate.schema.alerts import AlertTestResult
+from quorate.schema.api_operation import NoInput
 from quorate.schema.support import LogChunk, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 
 DEFAULT_LOG_LINES: Final = 30
@@ -59,13 +61,9 @@ async def collect_resource_log(call: ApiCall[NoInput]) -> ResourceLog:
                 return None  # the lines of the other nodes are still useful
         if node.node not in view.authority.up():
             return None
-        response = await call.query_node(
-            node, f"/v1/nodes/{node.node}/resource-log", encode(request), REMOTE_LOG_TIMEOUT_S
+        return await call.query_node(
+            node, internal_api.READ_NODE_RESOURCE_LOG(str(node.node), body=request), REMOTE_LOG_TIMEOUT_S
         )
-        try:
-            return decode(response, ResourceLog, node.name) if response is not None else None
-        except CorruptData:
-            return None
 
     nodes = [known.record for _, known in sorted(view.nodes.items()) if instance_node(named) in {0, known.record.node}]
     responses = list(zip(nodes, await asyncio.gather(*map(query, nodes)), strict=True))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import secrets
 
-from quorate.api.call import ApiCall, NoInput
+from quorate.api.call import ApiCall
 from quorate.api.sign_in import TOKEN_BYTES, hash_new_password
 from quorate.control.cluster import sessions, users
 from quorate.control.execution.context import Context
@@ -15,6 +15,7 @@ from quorate.core.view.core_group import cluster_addresses
 from quorate.model.problems import Refused, error
 from quorate.model.security.sessions import SIGN_IN_LINK_TTL_S
 from quorate.model.security.users import UserCertificate
+from quorate.schema.api_operation import NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.users import (
     CertificateRenewalRequest,

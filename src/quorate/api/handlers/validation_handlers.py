@@ -6,16 +6,17 @@ They change nothing and never disrupt a group.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 
-from quorate.api.call import ApiCall, NoInput
+from quorate.api.call import ApiCall
 from quorate.api.handlers.node_handlers import list_paths
 from quorate.control.execution.read_context import run_in_thread
 from quorate.control.queries.paths import running_peers
 from quorate.control.queries.validation import join_problems_by_machine, validation_report
 from quorate.core.view.reasons import node_name
-from quorate.model.base import CorruptData, decode, encode, replace
+from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeSpec
+from quorate.schema import internal_api
+from quorate.schema.api_operation import NoInput
 from quorate.schema.probes import JoinValidationRequest, JoinValidationResponse, MachineProbeResults, ProbePlan
 from quorate.schema.validation import MachineInventory, ValidationReport
 
@@ -38,11 +39,7 @@ async def validate_cluster(call: ApiCall[NoInput]) -> ValidationReport:
     clocks_s: dict[str, float] = {}
 
     async def query(node: NodeSpec) -> MachineInventory | None:
-        response = await call.query_node(node, f"/v1/nodes/{node.node}/facts", b"")
-        try:
-            facts = decode(response, MachineInventory, node.name) if response is not None else None
-        except CorruptData:
-            return None
+        facts = await call.query_node(node, internal_api.GET_MACHINE_FACTS(str(node.node)))
         if facts is not None:
             clocks_s[node.name] = facts.wall_time_s - context.wall_time_s()
         return facts
@@ -77,10 +74,9 @@ async def validate_joining_machines(call: ApiCall[JoinValidationRequest]) -> Joi
         if node.node == context.node:
             sent[node.name] = await context.send_probes(replace(plan, own=place))
             return
-        response = await call.query_node(node, f"/v1/nodes/{node.node}/probes", encode(replace(plan, own=place)))
+        response = await call.query_node(node, internal_api.SEND_PROBES(str(node.node), body=replace(plan, own=place)))
         if response is not None:
-            with contextlib.suppress(CorruptData):
-                sent[node.name] = decode(response, MachineProbeResults, node.name)
+            sent[node.name] = response
 
     await asyncio.gather(*map(query, (context.view.nodes[context.node].record, *running_peers(context))))
     return JoinValidationResponse(refusals=refusals, sent=sent)

@@ -13,7 +13,6 @@ from typing import Any, Final
 
 import msgspec
 
-from quorate.api.call import NoInput
 from quorate.api.openapi.descriptions import (
     API_DESCRIPTION,
     ERROR_RESPONSES,
@@ -22,10 +21,12 @@ from quorate.api.openapi.descriptions import (
     tag_for_path,
 )
 from quorate.api.query_parameters import QUERY_PARAMETERS
-from quorate.api.routes import EVENT_QUERY_PARAMETERS, EVENTS_PATH, ROUTES, Route
-from quorate.control.execution.access import Role
+from quorate.api.routes import ROUTES, Route
 from quorate.model.base import Value
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.security.users import Role
+from quorate.schema import api
+from quorate.schema.api_operation import NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.events import Event
 from quorate.schema.problems import ProblemDocument
@@ -48,7 +49,7 @@ def build_openapi_document(version: str) -> Json:
     paths: dict[str, Json] = {}
     for route in ROUTES:
         paths.setdefault(route.path, {})[route.method.lower()] = _operation(route)
-    paths[EVENTS_PATH] = {"get": _EVENTS}
+    paths[api.WATCH_EVENTS.path] = {"get": _EVENTS}
     return {
         "openapi": "3.1.0",
         "info": {"title": "Quorate", "version": version, "description": API_DESCRIPTION, "license": _LICENSE},
@@ -146,7 +147,7 @@ _EVENTS: Final[Json] = {
     "summary": "Send events as they happen, as server-sent events",
     "x-role": "viewer",
     "parameters": [
-        *map(_query_parameter, EVENT_QUERY_PARAMETERS),
+        *map(_query_parameter, api.WATCH_EVENTS.query),
         {
             "name": "Last-Event-ID",
             "in": "header",

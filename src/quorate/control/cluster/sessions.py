@@ -13,7 +13,7 @@ import itertools
 from collections.abc import Container, Mapping
 from typing import Final, get_args
 
-from quorate.control.execution.access import Caller, Role
+from quorate.control.execution.access import Caller
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, delete, put, with_audit
 from quorate.control.execution.credentials import node_credential, valid_credentials
 from quorate.control.execution.names import name_problems, unknown_name_error, unknown_value_error
@@ -32,7 +32,7 @@ from quorate.model.security.sessions import (
     PasswordRecord,
     SignInLink,
 )
-from quorate.model.security.users import RoleName
+from quorate.model.security.users import Role, RoleName
 from quorate.schema.users import SessionList, SessionView
 
 SESSION_ID_LENGTH: Final = 12

@@ -1,4 +1,4 @@
-"""User roles, and the identity of a request's caller (design §7).
+"""The identity and the role of a request's caller (design §7).
 
 `api.listeners.identity` authenticates callers by certificate or Unix socket. A node that forwards a request to another
 node passes on the caller's name and role, and the receiving node checks the role again.
@@ -6,26 +6,13 @@ node passes on the caller's name and role, and the receiving node checks the rol
 
 from __future__ import annotations
 
-import enum
 from collections.abc import Iterable, Mapping
 
 from quorate.control.execution.credentials import certificate_credential, node_credential
 from quorate.model.base import LocalValue
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error
-from quorate.model.security.users import UserCertificate
-
-
-class Role(enum.IntEnum):
-    """The roles of users, the lowest first. Each role may do everything that the lower roles may do."""
-
-    NOBODY = 0
-    VIEWER = 1
-    """A viewer can see everything and change nothing."""
-    OPERATOR = 2
-    """An operator can start, stop and move groups, and pause, drain and stop nodes."""
-    ADMINISTRATOR = 3
-    """An administrator can create, change and delete objects, and let machines join."""
+from quorate.model.security.users import Role, UserCertificate
 
 
 class Caller(LocalValue):

@@ -10,7 +10,7 @@ import functools
 from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import cast
 
-from quorate.control.execution.access import Caller, Role
+from quorate.control.execution.access import Caller
 from quorate.control.execution.context import Context
 from quorate.control.execution.credentials import valid_credentials
 from quorate.control.execution.executor import allow_corrupt_overwrite, read_store, wait_for_cache
@@ -21,6 +21,7 @@ from quorate.model.records import CommitResult, Guard, StoreSnapshot, WatchBatch
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
 from quorate.model.resources.resource_type import Manifest, PropertyRejection
+from quorate.model.security.users import Role
 from quorate.ports.store import Store
 
 

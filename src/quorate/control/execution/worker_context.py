@@ -6,7 +6,7 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, cast
 
-from quorate.control.execution.access import Caller, Role
+from quorate.control.execution.access import Caller
 from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import FrozenReadContext, format_rfc3339, freeze_context
 from quorate.core.authority.messages import SentinelReport
@@ -14,6 +14,7 @@ from quorate.model.base import LocalValue
 from quorate.model.records import StoreSnapshot
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.security.secret import Secret
+from quorate.model.security.users import Role
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.worker import Worker, WorkerName, pass_by_reference
 

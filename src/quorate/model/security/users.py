@@ -1,7 +1,8 @@
-"""Records of users' client certificates (design §8)."""
+"""The roles of users, and the records of their client certificates (design §8)."""
 
 from __future__ import annotations
 
+import enum
 from typing import Final, Literal
 
 from quorate.model.base import Value
@@ -12,6 +13,18 @@ DEFAULT_VALIDITY_DAYS: Final = 365
 MAX_VALIDITY_DAYS: Final = 3 * 365
 MIN_RENEWABLE_VALIDITY_DAYS: Final = 120
 """Certificates that are issued for fewer days are not renewed, because they are meant to expire."""
+
+
+class Role(enum.IntEnum):
+    """The roles of users, the lowest first. Each role may do everything that the lower roles may do."""
+
+    NOBODY = 0
+    VIEWER = 1
+    """A viewer can see everything and change nothing."""
+    OPERATOR = 2
+    """An operator can start, stop and move groups, and pause, drain and stop nodes."""
+    ADMINISTRATOR = 3
+    """An administrator can create, change and delete objects, and let machines join."""
 
 
 class UserCertificate(Value, frozen=True, kw_only=True):

@@ -13,7 +13,6 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from quorate.certificates import preload_cryptography
-from quorate.model.base import CorruptData, decode
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.records import WatchBatch
@@ -23,6 +22,7 @@ from quorate.node.daemon.api_context import ApiContext
 from quorate.node.daemon.run_loop import RunLoop
 from quorate.node.log import log
 from quorate.runtime.threads import in_thread
+from quorate.schema import internal_api
 from quorate.schema.cluster import KeysResponse
 from quorate.wire.sentinel_channel import RunConsole
 
@@ -163,11 +163,7 @@ class ApiListeners:
             forwarder_type = await in_thread(_load_forwarder)
             directory = self._context.file_paths.pki
             self._forwarder = forwarder_type((directory / "node.pem", directory / "node.key"), self._api.paths)
-        response = await self._forwarder.query(node, "/v1/keys", None)
-        try:
-            return decode(response, KeysResponse, node.name) if response is not None else None
-        except CorruptData:
-            return None
+        return await self._forwarder.query(node, internal_api.GET_SHARED_KEYS(), None)
 
 
 def _log_problems(problems: Iterable[Problem]) -> None:

@@ -9,13 +9,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from http import HTTPStatus
 from typing import Final
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.api.forwarding import Forwarder
-from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.quorum.member_rollback import (
     StartDecision,
@@ -23,13 +21,13 @@ from quorate.core.quorum.member_rollback import (
     detect_local_rollback,
     detect_running_rollback,
 )
-from quorate.model.base import CorruptData, decode, encode
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.quorum.witness_host import WitnessLogPosition, WitnessPeerNode
 from quorate.node.etcd.witness_log import WitnessLogPositionFile
 from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessDirectory
+from quorate.schema import internal_api
 
 REQUEST_TIMEOUT_S: Final = 2.0
 """The timeout for one node's response."""
@@ -99,11 +97,10 @@ class WitnessRollbackGuard:
         ]
 
     async def _query(self, node: WitnessPeerNode, log: RaftLogPosition, *, in_use: bool) -> RaftLogPosition | None:
-        body = encode(WitnessLogPosition(member=log.member, last_entry=log.last_entry, in_use=in_use))
+        body = WitnessLogPosition(member=log.member, last_entry=log.last_entry, in_use=in_use)
         try:
             async with asyncio.timeout(REQUEST_TIMEOUT_S):
-                status, response = await self._forwarder.forward(node, "POST", "/v1/witness-log", body, None)
-            found = decode(response, WitnessLogPosition, node.name) if status == HTTPStatus.OK else None
-        except (TemporarilyRefused, ChangeOutcomeUnknown, OSError, CorruptData):
+                found = await self._forwarder.query(node, internal_api.COMPARE_WITNESS_LOG(body=body), None)
+        except OSError:
             return None
         return RaftLogPosition(found.member, found.last_entry) if found is not None else None

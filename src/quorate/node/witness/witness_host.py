@@ -72,6 +72,7 @@ from quorate.runtime.child_programs import start_child_program, stop_child_progr
 from quorate.runtime.process_setup import etcd_environment, raise_priority
 from quorate.runtime.tasks import first_completed, start_supervised, start_task
 from quorate.runtime.threads import in_thread
+from quorate.schema import internal_api
 
 CHECK_INTERVAL_S: Final = 1.0
 """Seconds between checks whether the cluster has added an etcd member for this witness host.
@@ -440,11 +441,7 @@ def fetch_keys(directory: WitnessDirectory, record: WitnessHostState) -> Witness
             url = f"https://[{address}]:{node.api_port}" if ":" in address else f"https://{address}:{node.api_port}"
             try:
                 return post_without_retry(
-                    url,
-                    PinnedKeysSSLContext.with_keys([node.public_key]),
-                    "/v1/witness-keys",
-                    body,
-                    WitnessCertificates,
+                    url, PinnedKeysSSLContext.with_keys([node.public_key]), internal_api.RENEW_WITNESS_KEYS(body=body)
                 )
             except (CallFailed, Refused):
                 continue

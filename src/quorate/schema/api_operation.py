@@ -1,0 +1,169 @@
+"""The types of an API operation and of one request for it. `schema.api` lists the operations."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final, Generic, Literal, TypedDict, TypeVar, Unpack, overload
+from urllib.parse import quote
+
+from quorate.model.base import LocalValue, Value, encode, replace, to_builtins_with_defaults
+from quorate.model.problems import Refused, error
+from quorate.model.security.users import Role
+from quorate.schema.changes import ChangeRequest, ChangeResponse
+
+BodyT = TypeVar("BodyT", bound=Value)
+ResponseT_co = TypeVar("ResponseT_co", bound=Value, covariant=True)
+Method = Literal["GET", "POST", "PUT", "PATCH", "DELETE"]
+
+RESPONSE_TIMEOUT_S: Final = 20.0
+"""How long a client waits for a response, in seconds. If it has the cluster wait for a change, that time is added."""
+
+WRITE_QUERY_PARAMETERS: Final = ("reason", "wait_s", "preview", "if_preview", "change_id", "follow")
+"""The query parameters of every operation that changes something.
+
+A client that retries a request sends the same `change_id`. With `follow`, the request changes nothing and only waits
+for the effect of change `change_id` on the object with that id."""
+
+PAGINATION_PARAMETERS: Final = ("text", "after", "limit")
+"""The query parameters for filtering and paginating a list of named objects."""
+
+
+class NoInput(Value, frozen=True, kw_only=True):
+    """The body type of an operation without a request body."""
+
+
+class Query(TypedDict, total=False):
+    """The types of all query parameters. `api.query_parameters` has their meanings. None, False and "" are not sent."""
+
+    accept_loss: bool
+    after: str
+    all: bool
+    change_id: str
+    changes: bool
+    drop_dependencies: bool
+    follow: str
+    force: bool
+    group: str
+    idle_s: float | None
+    if_preview: str
+    ignore_agent: bool
+    ignore_locked: bool
+    kind: str
+    kinds: str
+    limit: int | None
+    managed_by: str
+    month: str
+    now: bool
+    object: str
+    on: str
+    path: str
+    preview: bool
+    reason: str
+    since: str
+    states: bool
+    text: str
+    to: str
+    until: str
+    wait_s: float | None
+    with_resources: bool
+    without: str
+
+
+class ApiOperation(LocalValue, Generic[BodyT, ResponseT_co]):
+    """One operation of the REST API. Call it to build a request: `MOVE_GROUP("web", body=MoveRequest(to="n2"))`."""
+
+    method: Method
+    path: str
+    """The path, with `{name}` in place of the object's name."""
+    role: Role
+    """The lowest role that may send the request."""
+    body_type: type[BodyT]
+    response_type: type[ResponseT_co]
+    query: tuple[str, ...] = ()
+    """The names of the query parameters."""
+    runs_on_named_node: bool = False
+    """True if only the node named in the path can execute the request. Other nodes forward it there."""
+    timeout_s: float = RESPONSE_TIMEOUT_S
+
+    @overload
+    def __call__(
+        self: ApiOperation[NoInput, ResponseT_co], name: str = "", /, **query: Unpack[Query]
+    ) -> ApiRequest[ResponseT_co]: ...
+
+    @overload
+    def __call__(self, name: str = "", /, *, body: BodyT, **query: Unpack[Query]) -> ApiRequest[ResponseT_co]: ...
+
+    def __call__(
+        self, name: str = "", /, *, body: BodyT | None = None, **query: Unpack[Query]
+    ) -> ApiRequest[ResponseT_co]:
+        """Build a request for the object `name`. Raise Refused if the path needs a name and `name` is empty."""
+        return ApiRequest(self, self.path_for(name), body).with_query(**query)
+
+    def path_for(self, name: str) -> str:
+        """Return the path with the URL-quoted name. Raise Refused if the path needs a name and `name` is empty."""
+        if "{name}" in self.path and not name:  # the path would mean something else
+            raise Refused([error("name_empty", where="name", path=self.path.format(name="").removeprefix("/v1/"))])
+        return self.path.format(name=quote(name, safe=""))
+
+
+class ApiRequest(LocalValue, Generic[ResponseT_co]):
+    """One request for an operation. Its type parameter is the type of the response."""
+
+    operation: ApiOperation[Any, ResponseT_co]
+    path: str
+    body: Value | None = None
+    query: Mapping[str, str] = {}
+
+    @property
+    def content(self) -> bytes | None:
+        """The body as JSON, or None if the operation takes none."""
+        return None if self.body is None else encode(self.body)
+
+    def with_query(self, **query: Unpack[Query]) -> ApiRequest[ResponseT_co]:
+        """Return the request with more query parameters."""
+        given = {
+            name: "true" if value is True else str(value)
+            for name, value in query.items()
+            if value is not None and value is not False and value != ""
+        }
+        return replace(self, query={**self.query, **given})
+
+    def in_batch(self: ApiRequest[ChangeResponse]) -> ChangeRequest:
+        """Return the request as one change of a batch. A batch has one query for all its changes."""
+        assert not self.query, "give the query parameters with the batch"
+        body = {} if self.body is None else to_builtins_with_defaults(self.body)
+        return ChangeRequest(method=self.operation.method, path=self.path, body=body)
+
+
+def read(
+    path: str,
+    response_type: type[ResponseT_co],
+    *query: str,
+    role: Role = Role.VIEWER,
+    runs_on_named_node: bool = False,
+    timeout_s: float = RESPONSE_TIMEOUT_S,
+) -> ApiOperation[NoInput, ResponseT_co]:
+    """Declare an operation that only reads. A client retries it on any node."""
+    return ApiOperation("GET", path, role, NoInput, response_type, query, runs_on_named_node, timeout_s)
+
+
+def change(
+    method: Method, path: str, role: Role, body_type: type[BodyT], *query: str, runs_on_named_node: bool = False
+) -> ApiOperation[BodyT, ChangeResponse]:
+    """Declare an operation that changes the cluster. It has a dry run, and a client can wait for its effect."""
+    # A forwarded request cannot be retried, because the node that executes it stops.
+    common = ("reason", "wait_s", "preview", "if_preview") if runs_on_named_node else WRITE_QUERY_PARAMETERS
+    return ApiOperation(method, path, role, body_type, ChangeResponse, (*common, *query), runs_on_named_node)
+
+
+def post(
+    path: str,
+    role: Role,
+    body_type: type[BodyT],
+    response_type: type[ResponseT_co],
+    *query: str,
+    runs_on_named_node: bool = False,
+    timeout_s: float = RESPONSE_TIMEOUT_S,
+) -> ApiOperation[BodyT, ResponseT_co]:
+    """Declare any other operation, such as the creation of a token. A client never retries it."""
+    return ApiOperation("POST", path, role, body_type, response_type, query, runs_on_named_node, timeout_s)
