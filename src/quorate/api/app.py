@@ -294,7 +294,7 @@ async def _forward_to_node(
     wait_s = parse_seconds_parameter(request.query_params.get("wait_s"), "wait_s")
     reason = request.query_params.get("reason", "")
     # Keep caller-supplied text out of the path, so that the caller cannot choose the route on the other node.
-    target = route.operation.path_for(str(node.node)) + (f"?reason={quote(reason)}" if reason else "")
+    target = route.path.format(name=node.node) + (f"?reason={quote(reason)}" if reason else "")
     member = context.view.authority.members.get(node.node)
     previous = member.record.incarnation if member is not None else ""
     try:

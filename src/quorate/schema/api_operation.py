@@ -7,7 +7,6 @@ from typing import Any, Final, Generic, Literal, TypedDict, TypeVar, Unpack, ove
 from urllib.parse import quote
 
 from quorate.model.base import LocalValue, Value, encode, replace, to_builtins_with_defaults
-from quorate.model.problems import Refused, error
 from quorate.model.security.users import Role
 from quorate.schema.changes import ChangeRequest, ChangeResponse
 
@@ -96,23 +95,22 @@ class ApiOperation(LocalValue, Generic[BodyT, ResponseT_co]):
     def __call__(
         self, name: str = "", /, *, body: BodyT | None = None, **query: Unpack[Query]
     ) -> ApiRequest[ResponseT_co]:
-        """Build a request for the object `name`. Raise Refused if the path needs a name and `name` is empty."""
-        return ApiRequest(self, self.path_for(name), body).with_query(**query)
-
-    def path_for(self, name: str) -> str:
-        """Return the path with the URL-quoted name. Raise Refused if the path needs a name and `name` is empty."""
-        if "{name}" in self.path and not name:  # the path would mean something else
-            raise Refused([error("name_empty", where="name", path=self.path.format(name="").removeprefix("/v1/"))])
-        return self.path.format(name=quote(name, safe=""))
+        """Build a request. `name` is the name or id of the object, if the path has one."""
+        return ApiRequest(self, name, body).with_query(**query)
 
 
 class ApiRequest(LocalValue, Generic[ResponseT_co]):
     """One request for an operation. Its type parameter is the type of the response."""
 
     operation: ApiOperation[Any, ResponseT_co]
-    path: str
+    name: str = ""
     body: Value | None = None
     query: Mapping[str, str] = {}
+
+    @property
+    def path(self) -> str:
+        """The path, with the URL-quoted name."""
+        return self.operation.path.format(name=quote(self.name, safe=""))
 
     @property
     def content(self) -> bytes | None:
