@@ -5,13 +5,13 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Mapping
 from typing import Final
-from urllib.parse import quote
 
-from quorate.model.base import LocalValue, replace, to_builtins_with_defaults
+from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error, quote_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE, drbd_device_path
-from quorate.schema.changes import ChangeRequest
+from quorate.schema import api
+from quorate.schema.changes import ChangeRequest, PropertyChange
 from quorate.schema.configuration import Configuration, GroupEntry, ResourceEntry
 from quorate.schema.groups import NewGroup
 from quorate.schema.resources import NewResource
@@ -491,13 +491,13 @@ def service_creation_requests(answers: FormValues, resources: tuple[NewResource,
         NewGroup(name=name, preferred_owners=_preferred(answers), properties=settings)
         for name, settings in group_settings(answers, resources).items()
     ]
-    changes = [ChangeRequest(path="/v1/groups", body=to_builtins_with_defaults(group)) for group in groups]
+    changes = [api.CREATE_GROUP(body=group) for group in groups]
     if lease_ms := answers.get("lease_ms"):
-        changes.append(ChangeRequest(method="PATCH", path="/v1/cluster", body={"properties": {"lease_ms": lease_ms}}))
-    changes += [ChangeRequest(path="/v1/resources", body=to_builtins_with_defaults(one)) for one in resources]
+        changes.append(api.CHANGE_CLUSTER(body=PropertyChange(properties={"lease_ms": lease_ms})))
+    changes += [api.CREATE_RESOURCE(body=one) for one in resources]
     if resources and answers.get("start", "yes") == "yes":
-        changes += [ChangeRequest(path=f"/v1/groups/{quote(group.name, safe='')}/start") for group in groups]
-    return tuple(changes)
+        changes += [api.START_GROUP(group.name) for group in groups]
+    return tuple(one.in_batch() for one in changes)
 
 
 def equivalent_command(answers: FormValues) -> str:
