@@ -59,6 +59,7 @@ def test_command_that_the_console_shows_creates_the_same_service(
     if template.key == "vm":
         leave_one_node_up(line)
     given = {one.name: ANSWERS.get(one.name, "nginx") for one in template.questions if not one.is_routing}
+    given |= {"type": "generic_script", "parameters": "script=/bin/true user=root"} if template.key == "type" else {}
     answers = {**given, "template": template.key, "start": "no", "node:node2": "first"}
     command = equivalent_command(answers)
     assert ANSWERS["password"] not in command

@@ -5,14 +5,22 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 
 import pytest
 from in_memory.command_line import CommandLine
 
+from quorate.adapters.encryption import keyring_from_file
 from quorate.cli.cluster_setup import ClusterSetup, SetupStepFailed
+from quorate.control.execution.secret_values import secret_associated_data
 from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.proposal import ClusterProposal, propose_cluster
+from quorate.model.base import decode
+from quorate.model.keys import SPEC_RESOURCE
 from quorate.model.problems import Refused
+from quorate.model.resources.workload import CORE_ADDRESS_RESOURCE_ID, ResourceSpec
+from quorate.node.config.identity import SavedCluster
+from quorate.node.config.paths import FilePaths
 from quorate.runtime.child_programs import ProgramResult
 from quorate.schema.validation import MachineAddress, MachineInventory, NetworkMeasurement
 
@@ -104,8 +112,33 @@ def test_set_up_fails_if_a_node_does_not_come_up(line: CommandLine) -> None:
         ("alpha root@n1 n1", "name_given_twice"),
         ("alpha! n1", "name_form"),
         ("alpha n1 --ssh /bin/false", "validation_machine_unreachable"),
+        ("alpha n1 --dns-name alpha.example.com", "--dns-key-file"),
         ("alpha n1 --node-name x", "option_without_effect"),
     ],
 )
 def test_wrong_input_changes_no_machine(line: CommandLine, words: str, code: str) -> None:
     assert code in line.run("cluster", "create", *words.split(), status=2)
+
+
+DNS_OPTIONS = "--address 10.77.1.9 --dns-name alpha.example.com --dns server=10.77.1.53 --dns key_name=quorate"
+
+
+def test_new_cluster_has_its_dns_name_with_an_encrypted_key(
+    line: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    line = CommandLine(line.world, line.loop, tmp_path / "new")
+    monkeypatch.setenv("QUORATE_ROOT", str(line.root))
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    (tmp_path / "key").write_text("c2VjcmV0\n")
+    words = f"cluster create alpha --no-check --network a=10.77.1.1/24 --dns-key-file {tmp_path}/key {DNS_OPTIONS}"
+    wrong = line.run(*words.replace("server=10.77.1.53", "ttl_s=soon").split(), status=2)
+    assert ("server" in wrong, "ttl_s" in wrong) == (True, True)
+    line.run(*words.split())
+    paths = FilePaths.from_environment()
+    saved = decode(paths.saved_cluster.read_bytes(), SavedCluster)
+    records = (decode(one, ResourceSpec) for key, one in saved.core_group.items() if key.startswith(SPEC_RESOURCE))
+    (name,) = (one for one in records if one.type == "network_name")
+    wanted = {"name": "alpha.example.com", "address": "10.77.1.9", "server": "10.77.1.53", "key_name": "quorate"}
+    assert (name.properties, name.depends_on) == (wanted, ((CORE_ADDRESS_RESOURCE_ID,),))
+    opened = keyring_from_file(paths.secret_keys).open(name.secrets["key"], secret_associated_data(name, "key"))
+    assert opened == "c2VjcmV0"

@@ -121,6 +121,31 @@ def test_unit_that_crashes_during_its_reload_is_restarted(lab: Lab) -> None:
     until("the unit runs again", lambda: output(lab, *main.split(), on=here) not in {killed, "0"}, TIMEOUT_S)
 
 
+AWARE_PROGRAM = """
+import os
+from quorate.sdk.application import Cluster
+cluster = Cluster()
+print("found", cluster.get("note")[0], "as", os.environ["QUORATE_RESOURCE_NAME"], os.getuid(), flush=True)
+cluster.ready()
+cluster.wait_for_stop()
+cluster.put("note", b"goodbye")
+cluster.finished()
+"""
+AWARE_UNIT = "[Service]\nType=notify\nUser=nobody\nExecStart=/usr/lib/quorate/current/bin/python /etc/aware.py\n"
+
+
+def test_cluster_aware_unit_finishes_its_work_and_finds_it_after_a_move(lab: Lab) -> None:
+    for number in (1, 2):
+        for path, text in (("/etc/aware.py", AWARE_PROGRAM), ("/etc/systemd/system/aware.service", AWARE_UNIT)):
+            output(lab, "sh", "-c", 'printf %s "$1" >"$0"', path, text, on=number)
+    quorate_output(lab, 1, "add", "aware", "--unit", "aware", "--preferred", "node1")
+    quorate_output(lab, 1, "group", "move", "aware", "--to", "node2", "--wait")
+    journal = ("journalctl", "--output=cat", "--unit=aware")
+    until("the unit has logged", lambda: "found" in output(lab, *journal, on=2), TIMEOUT_S)
+    assert "found b'goodbye' as aware/server 65534" in output(lab, *journal, on=2)
+    quorate_output(lab, 1, "remove", "aware", "--yes")
+
+
 def test_unit_that_the_machine_needs_is_refused(lab: Lab) -> None:
     for name in ("quorate", "dbus", "systemd-journald"):
         done = quorate(lab, 1, "resource", "create", "needed", "--group", "clock", "--type", f"systemd:{name}")

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import time
+from pathlib import Path
 
 import msgspec
 import pytest
@@ -24,6 +26,7 @@ from quorate.resources import (
 )
 from quorate.resources.generic_application import GenericApplication
 from quorate.resources.ip_address import IpAddress
+from quorate.resources.loading.custom_types import TypeLoadError, load_type_class
 from quorate.resources.postgresql.config import manifest as postgresql
 from quorate.resources.redis import manifest as redis
 from quorate.resources.storage import nfs_share, samba_share
@@ -103,6 +106,59 @@ async def test_conformance_kit_judges_every_faulty_type_in_time(
     monkeypatch.setattr(testing, "BLOCKING_TIMEOUT_S", 0.5 if kind is Blocks else 60.0)
     with pytest.raises(ConformanceFailure, match=fault):
         await check_conformance(kind, {})
+
+
+EXAMPLE = Path(__file__).parents[2] / "docs/examples/redis_cache.py"
+
+
+def example_with(directory: Path, *changes: tuple[str, str]) -> type[ResourceType]:
+    """Load the manual's type that queries its server. It writes into `directory`, and finds no server."""
+    code = EXAMPLE.read_text()
+    for old, new in (("/run/redis-cache", str(directory / "run")), ("default=6379", "default=1"), *changes):
+        assert old in code
+        code = code.replace(old, new)
+    (file := directory / EXAMPLE.name).write_text(code)
+    return load_type_class(file)
+
+
+NO_CHOWN = ("shutil.chown(", "(")
+NO_WAIT = ("while not await self.is_alive():", "while False:")
+
+
+@pytest.mark.parametrize(
+    ("changes", "reason"),
+    [
+        ((NO_CHOWN,), "the type waits for its program"),
+        ((NO_CHOWN, NO_WAIT), "the type uses the network"),
+        ((('default="redis"', 'default="no-such-user"'),), "the type writes files"),
+    ],
+)
+async def test_correct_type_that_needs_its_real_program_or_machine_has_no_fault(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, changes: tuple[tuple[str, str], ...], reason: str
+) -> None:
+    monkeypatch.setattr(testing, "CHECK_TIMEOUT_S", 1.0 if changes == (NO_CHOWN,) else 60.0)
+    with pytest.warns(UserWarning, match=reason):
+        await check_conformance(example_with(tmp_path, *changes), {})
+
+
+async def test_type_that_queries_its_program_still_fails_the_rules_that_need_no_program(tmp_path: Path) -> None:
+    kind = example_with(tmp_path, NO_CHOWN, NO_WAIT, ("await program.stop(grace_ms=10_000)", "pass"))
+    with pytest.raises(ConformanceFailure, match="nothing is left after offline"):
+        await check_conformance(kind, {})
+
+
+async def test_error_in_a_type_is_shown_once_with_its_file_and_line(tmp_path: Path) -> None:
+    right = 'user=str(self.context.properties["user"])'
+    line = EXAMPLE.read_text().partition(right)[0].count("\n") + 1
+    with pytest.raises(ConformanceFailure) as failure:
+        await check_conformance(example_with(tmp_path, NO_CHOWN, (right, right.replace('"user"', '"usr"'))), {})
+    assert re.findall("KeyError.*", str(failure.value)) == [f"KeyError: 'usr' (redis_cache.py, line {line})"]
+
+
+def test_error_while_a_type_loads_is_shown_with_its_line(tmp_path: Path) -> None:
+    line = EXAMPLE.read_text().splitlines().index("START_LIMIT_S = 30.0") + 1
+    with pytest.raises(TypeLoadError, match=rf"NameError.* \(redis_cache.py, line {line}\)"):
+        example_with(tmp_path, ("START_LIMIT_S = 30.0", "START_LIMIT_S = thirty"))
 
 
 def test_manifest_with_unknown_kinds_of_handles_is_not_valid() -> None:

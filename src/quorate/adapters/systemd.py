@@ -40,6 +40,7 @@ _STATE: Final = (
     "StatusText",
     "Job",
     "WatchdogUSec",
+    "User",
 )
 _FAILED_COMMAND: Final = re.compile(r"ignore_errors=no ;.* status=[1-9]")
 _NOT_REACHED: Final = re.compile(
@@ -73,6 +74,8 @@ class UnitStatus(LocalValue):
     """The unit's `StatusText`, as last sent with sd_notify(3)."""
     has_watchdog: bool = False
     """True if the unit has a watchdog (`WatchdogSec=`)."""
+    user: str = ""
+    """The name or number in `User=`. Empty for root."""
 
     @property
     def exists(self) -> bool:
@@ -135,6 +138,7 @@ def _status(unit: str, found: dict[str, str]) -> UnitStatus:
         has_job=found["Job"] not in {"", "0"},
         text=found["StatusText"],
         has_watchdog=found["WatchdogUSec"] not in {"", "0", "infinity"},
+        user=found["User"],
     )
 
 

@@ -42,6 +42,8 @@ class ClusterSetup(LocalValue):
     run: Callable[[str, Sequence[str], bytes], ProgramResult]
     say: Callable[[str], None]
     timeout_s: float = NODE_READY_TIMEOUT_S
+    secret: bytes = b""
+    """The standard input of `cluster create` on the first node."""
 
     def execute(self) -> ClusterStatus:
         """Create the cluster, join and start all nodes, and return the status. May raise SetupStepFailed."""
@@ -52,7 +54,7 @@ class ClusterSetup(LocalValue):
                 *_options("--client-network", self.proposal.client_networks),
             )
             creating = ("quorate", "cluster", "create", self.name, "--node-name", first.name)
-            self._run_checked(first.machine, (*creating, *networks, *self.options, *self.node_options))
+            self._run_checked(first.machine, (*creating, *networks, *self.options, *self.node_options), self.secret)
             self.say(f"{first.name} has created the cluster")
         for node in (first, *(one for one in others if one.is_node)):  # etcd may need all of them for its quorum
             self._run_checked(node.machine, START_NODE_COMMAND)

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shlex
 import subprocess  # noqa: TID251 - the sentinel loads this module, and must not reach asyncio
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -24,6 +25,7 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 
 START_PERMISSION_DIRECTORY: Final = Path("/run/quorate/may-run")
 STOP_LIST_DIRECTORY: Final = Path("/run/quorate/must-stop")
+ENVIRONMENT_DIRECTORY: Final = Path("/run/quorate/unit-environment")
 UNIT_DIRECTORY: Final = Path("/etc/systemd/system")
 BLOCKING_DROP_IN_NAME: Final = "~former-cluster.conf"
 
@@ -37,6 +39,7 @@ Before=quorate.service
 
 [Service]
 Restart=no
+EnvironmentFile=-{environment}
 # su must not open a login session, because systemd would move the program out of this unit.
 Environment=XDG_SESSION_CLASS=none
 """
@@ -59,7 +62,9 @@ def install_drop_ins(members: Mapping[str, Iterable[str]]) -> bool:
     for unit, names in members.items():
         text = _CONDITION_TEXT.format(unit=unit, permission=start_permission_path(unit))
         wanted |= {UNIT_DIRECTORY / f"{name}.d" / f"~quorate.{unit}.conf": text for name in names if name != unit}
-        wanted[UNIT_DIRECTORY / f"{unit}.d" / "~quorate.conf"] = text + _UNIT_TEXT
+        wanted[UNIT_DIRECTORY / f"{unit}.d" / "~quorate.conf"] = text + _UNIT_TEXT.format(
+            environment=_environment_path(unit)
+        )
     written = [path for path, text in wanted.items() if _write(path, text)]
     unused = {*_drop_ins(), *(path.with_name(BLOCKING_DROP_IN_NAME) for path in wanted)} - wanted.keys()
     return bool([path for path in unused if _delete(path)] or written)
@@ -129,6 +134,16 @@ def write_stop_list(unit: str, members: Iterable[str]) -> None:
     # The sentinel locks this file while it stops the unit. A user who could read it could take that lock first.
     with locate_file(str(stop_list_path(unit))) as location:
         write_file(location.directory, location.name, " ".join(members).encode(), 0o600, durable=False)
+
+
+def _environment_path(unit: str) -> Path:
+    return ENVIRONMENT_DIRECTORY / unit.replace("\\", "+")  # systemd reads this path as a glob pattern
+
+
+def write_environment(unit: str, variables: Mapping[str, str]) -> None:
+    """Set the environment variables that the unit gets from the cluster at its next start. May raise OSError."""
+    ENVIRONMENT_DIRECTORY.mkdir(mode=0o755, parents=True, exist_ok=True)
+    _environment_path(unit).write_text("".join(f"{name}={shlex.quote(text)}\n" for name, text in variables.items()))
 
 
 def start_permission_path(unit: str) -> Path:

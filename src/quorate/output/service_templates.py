@@ -195,7 +195,7 @@ def _with_routing(template: ServiceTemplate) -> ServiceTemplate:
 
 def _with_instances(template: ServiceTemplate) -> ServiceTemplate:
     """Add the input field for the number of instances, if the template's service can be cloned."""
-    if template.key not in {"unit", "program", "agent", "container"}:
+    if template.key not in {"unit", "program", "agent", "container", "type"}:
         return template
 
     def resources(answers: FormValues) -> tuple[NewResource, ...]:
@@ -265,10 +265,14 @@ def _unit(answers: FormValues) -> tuple[NewResource, ...]:
 
 
 def _agent(answers: FormValues) -> tuple[NewResource, ...]:
-    pairs = (word.partition("=") for word in _parameter_words(answers))
     agent = answers.get("type", "").removeprefix("ocf:")
     kind = f"ocf:{agent}" if ":" in agent else f"ocf:heartbeat:{agent}"
-    return _server(answers, kind, {name: value for name, _, value in pairs})
+    return _of_type({**answers, "type": kind})
+
+
+def _of_type(answers: FormValues) -> tuple[NewResource, ...]:
+    pairs = (word.partition("=") for word in _parameter_words(answers))
+    return _server(answers, answers.get("type", ""), {name: value for name, _, value in pairs})
 
 
 def _virtual_machine(answers: FormValues) -> tuple[NewResource, ...]:
@@ -313,7 +317,7 @@ def validate_answers(template: ServiceTemplate, answers: FormValues) -> tuple[Pr
         for one in template.questions
         if not one.is_optional and not answers.get(one.name, one.default).strip()
     ]
-    words = _parameter_words(answers) if template.key == "agent" else ()
+    words = _parameter_words(answers) if template.key in {"agent", "type"} else ()
     wrong = [word for word in words if not word.partition("=")[0] or "=" not in word]
     return (*missing, *(error("agent_parameter_form", where="parameters", word=quote_name(word)) for word in wrong[:1]))
 
@@ -440,6 +444,19 @@ _SERVICES: Final = (
         "An address moves between nodes whose programs the cluster does not control.",
         (_NAME, TemplateField("address", "Address", "such as 192.0.2.10/24", option="--address")),
         _address,
+    ),
+    ServiceTemplate(
+        "type",
+        "Custom type",
+        "The cluster runs a resource of a type that you have registered.",
+        (
+            _NAME,
+            TemplateField("type", "Resource type", "such as static_site", option="--type"),
+            TemplateField("parameters", "Properties", "such as directory=/srv/www port=80", is_optional=True),
+            _ADDRESS,
+            _HEALTH,
+        ),
+        _of_type,
     ),
     ServiceTemplate("hand", "By hand", "An empty group, to which you add resources yourself.", (_NAME,), lambda _: ()),
 )

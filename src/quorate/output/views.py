@@ -192,13 +192,14 @@ def _type_checks(shown: TypeCheckResult) -> Page:
     rows = tuple(
         (
             one.rule,
-            "ok" if not one.fault else "advice" if one.advice else "failed",
-            one.fault + (f" → {one.remedy}" if one.remedy else "") or "-",
+            "skipped" if one.skipped else "ok" if not one.fault else "advice" if one.advice else "failed",
+            one.fault + (f" → {one.remedy}" if one.remedy else "") or one.skipped or "-",
         )
         for one in shown.checks
     )
-    passed = sum(not one.fault or one.advice for one in shown.checks)
-    end = f"{shown.type}: {passed} of {len(rows)} checks passed"
+    checked = [one for one in shown.checks if not one.skipped]
+    end = f"{shown.type}: {sum(not one.fault or one.advice for one in checked)} of {len(checked)} checks passed"
+    end += "; the other rules need a real machine: add --lab" if len(checked) < len(rows) else ""
     return Page((Section(table=Table(("rule", "result", "fault"), rows)), Section(sentences=(end,))))
 
 

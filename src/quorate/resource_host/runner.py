@@ -244,7 +244,7 @@ class ResourceHostRunner:
         addresses = VirtualIpManager(
             resource_id, self._addresses, self._handles, lease_is_valid, log_output, on_wait, self.outages
         )
-        units = SystemdUnitManager(resource_id, self._handles, lease_is_valid)
+        units = SystemdUnitManager(resource_id, self._handles, lease_is_valid, extra_environment, socket)
         send_request = functools.partial(self._requests.request, instance)
         mounts = MountManager(
             resource_id,

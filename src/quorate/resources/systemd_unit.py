@@ -18,6 +18,9 @@ from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
 from quorate.sdk.units import UnitFailed, UnitMissing
 
+FINISH_TIMEOUT_MS: Final = 10_000
+"""How long a stop waits for a program that has asked to be notified. The unit's `TimeoutStopSec=` follows."""
+
 _NAME: Final = re.compile(r"[A-Za-z0-9:_.\\@-]{1,200}")
 _OTHER_KINDS: Final = {
     "socket": "use the type systemd:{}, whose sockets start and stop with it",
@@ -34,6 +37,7 @@ class SystemdUnit(ResourceType):
     """The base class of resources that run one systemd unit. One subclass is generated for each unit."""
 
     unit: ClassVar[str]
+    _is_stopping = False
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
@@ -61,7 +65,7 @@ class SystemdUnit(ResourceType):
     @override
     async def end_found(self) -> None:
         """Stop the unit that was started outside the cluster."""
-        await self.offline()
+        await self._stop()
 
     @override
     async def online(self) -> None:
@@ -69,6 +73,7 @@ class SystemdUnit(ResourceType):
         await self._start()
 
     async def _start(self) -> None:
+        self._is_stopping = False
         try:
             start = self.context.units.start(self.unit, self._on_exit)
             await wait_with_progress(self.context, f"waiting for systemd to start {self.unit}", start)
@@ -79,7 +84,16 @@ class SystemdUnit(ResourceType):
 
     @override
     async def offline(self) -> None:
-        """Stop the unit. Return when none of its processes is left."""
+        """Stop the unit. Return when none of its processes is left.
+
+        A program that long-polls `GET /v1/stopping` is notified first, and gets time to finish its work.
+        """
+        self._is_stopping = True
+        finish = self.context.wait_until_finished(FINISH_TIMEOUT_MS)
+        await wait_with_progress(self.context, "the program finishes its work", finish)
+        await self._stop()
+
+    async def _stop(self) -> None:
         try:
             stop = self.context.units.stop(self.unit)
             await wait_with_progress(self.context, f"waiting for systemd to stop {self.unit}", stop)
@@ -97,7 +111,8 @@ class SystemdUnit(ResourceType):
         return await self.context.units.running(self.unit)
 
     def _on_exit(self, why: str) -> None:
-        self.context.report_failure("general", why)
+        if not self._is_stopping:  # a program may exit when it has finished its work
+            self.context.report_failure("general", why)
 
 
 @functools.cache

@@ -77,6 +77,8 @@ class TypeCheck(Value, frozen=True, kw_only=True):
     remedy: str = ""
     advice: bool = False
     """True if the type works, but could be better."""
+    skipped: str = ""
+    """Why this rule can be checked only on a real machine (`--lab`). Empty if it was checked."""
 
 
 class TypeCheckResult(Value, frozen=True, kw_only=True):

@@ -42,7 +42,7 @@ class Cluster:
         if not self._path:
             raise KeyError(
                 "QUORATE_SOCKET is not set, so the cluster did not start this program. "
-                "Run it as a resource: quorate add NAME --program COMMAND"
+                "Run it as a resource: quorate add NAME --program COMMAND, or --unit UNIT"
             )
 
     def state(self) -> dict[str, Any]:
@@ -53,9 +53,13 @@ class Cluster:
     def ready(self, text: str = "") -> None:
         """Report that the program is ready.
 
-        If the property `wait_for_ready` is set, the resource counts as online only after this call.
+        If the property `wait_for_ready` is set, the resource counts as online only after this call. The same is true
+        of a systemd unit with `Type=notify`.
         """
         self._request("PUT", "ready", text.encode())
+        if systemd := os.environ.get("NOTIFY_SOCKET"):
+            with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify:
+                notify.sendto(b"READY=1", "\0" + systemd[1:] if systemd.startswith("@") else systemd)
 
     def progress(self, text: str) -> None:
         """Report progress, so that a long start or stop does not time out. `text` must differ from the last report."""

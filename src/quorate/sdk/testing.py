@@ -7,6 +7,9 @@ A test consists of a frozen `World` (`sdk.memory`), the calls to make, and the e
 
 `await check_conformance(MyType, properties)` runs all checks. If checks fail, `check_conformance` raises
 ConformanceFailure, which lists every failed check. `quorate resource type check` runs the same checks.
+
+The programs of a check exist only in memory, so they answer no request. If a type fails a check after it has used the
+real machine, for example to connect to its program, the check is skipped. `quorate resource type check --lab` runs it.
 """
 
 from __future__ import annotations
@@ -14,17 +17,23 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import os
 import signal
+import sys
 import threading
+import warnings
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from dataclasses import dataclass
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from functools import cache
 from typing import Final, NoReturn, TypeVar
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import check_manifest, resolve_properties, secret_values
 from quorate.runtime.tasks import start_task
+from quorate.sdk.error_location import describe_error
 from quorate.sdk.memory import MemoryContext, World
-from quorate.sdk.resource_type import Failure, ResourceFailed, ResourceType
+from quorate.sdk.resource_type import Failure, ResourceFailed, ResourceProblem, ResourceType
 
 CHECK_TIMEOUT_S: Final = 10.0
 """The timeout for the calls of one check. The in-memory facilities respond instantly."""
@@ -72,6 +81,8 @@ class Check:
 
     rule: str
     fault: str
+    skipped: str = ""
+    """Why only a real machine can show whether the type keeps this rule. `fault` is then empty."""
 
 
 class ConformanceFailure(AssertionError):
@@ -88,6 +99,8 @@ async def run_calls(
     """
     secrets = secret_values(kind.manifest, properties)
     context = MemoryContext(resolve_properties(kind.manifest, properties), world, secrets)
+    if (use := _machine_use.get()) is not None:
+        use.context = context
     answer: object = None
     problem: Exception | None = None
     try:
@@ -114,10 +127,15 @@ async def run_calls(
 
 
 async def check_conformance(kind: type[ResourceType], properties: Mapping[str, PropertyValue]) -> None:
-    """Run every conformance check for a resource type. Raise ConformanceFailure if any check fails."""
-    faults = [f"{check.rule}: {check.fault}" for check in await run_checks(kind, properties) if check.fault]
-    if faults:
+    """Run every conformance check for a resource type. Raise ConformanceFailure if any check fails.
+
+    Skipped checks cause a warning.
+    """
+    checks = await run_checks(kind, properties)
+    if faults := [f"{check.rule}: {check.fault}" for check in checks if check.fault]:
         raise ConformanceFailure("\n".join(faults))
+    if skipped := [f"{check.rule}: {check.skipped}" for check in checks if check.skipped]:
+        warnings.warn("\n".join(("only `quorate resource type check --lab` can check this:", *skipped)), stacklevel=2)
 
 
 async def run_checks(kind: type[ResourceType], properties: Mapping[str, PropertyValue]) -> tuple[Check, ...]:
@@ -133,11 +151,18 @@ async def run_checks(kind: type[ResourceType], properties: Mapping[str, Property
     ]
     if checks[-1].fault:
         return (*checks, Check("all other rules", "not checked, because the class cannot be used"))
+    _install_audit_hook()
+    previous = _machine_use.set(use := _MachineUse())
     try:
-        await _add_checks(kind, properties, checks)
+        await _add_checks(kind, properties, checks, use)
     except _TimedOut as fault:
-        checks.append(Check(fault.rule, str(fault)))
-        checks.append(Check("all other rules", "not checked, because a method did not return"))
+        if fault.was_waiting and use.context is not None and _holds_something(use.context.current_world()):
+            checks.append(Check("all other rules", "", "the type waits for its program, which exists only in memory"))
+        else:
+            checks.append(Check(fault.rule, str(fault)))
+            checks.append(Check("all other rules", "not checked, because a method did not return"))
+    finally:
+        _machine_use.reset(previous)
     return tuple(checks)
 
 
@@ -150,9 +175,36 @@ def _method_faults(kind: type[ResourceType]) -> Iterator[str]:
 
 
 class _TimedOut(Exception):
-    def __init__(self, rule: str, what: str) -> None:
+    def __init__(self, rule: str, what: str, *, was_waiting: bool = False) -> None:
         super().__init__(what)
-        self.rule = rule
+        self.rule, self.was_waiting = rule, was_waiting
+
+
+@dataclass(slots=True)
+class _MachineUse:
+    """How the type has used the real machine during the current check, and its context in this check."""
+
+    actions: list[str] = field(default_factory=list)
+    context: MemoryContext | None = None
+
+
+_machine_use: Final[ContextVar[_MachineUse | None]] = ContextVar("machine_use", default=None)
+_ACTION_BY_AUDIT_EVENT: Final = {
+    **dict.fromkeys(("socket.connect", "socket.sendto", "socket.bind"), "uses the network"),
+    **dict.fromkeys(("subprocess.Popen", "os.system", "os.posix_spawn"), "runs a command"),
+    **dict.fromkeys(("open", "os.mkdir", "os.chown", "shutil.chown"), "writes files"),
+}
+
+
+@cache
+def _install_audit_hook() -> None:
+    def record(event: str, arguments: tuple[object, ...]) -> None:
+        if event in _ACTION_BY_AUDIT_EVENT and (use := _machine_use.get()) is not None:
+            flags = arguments[2] if event == "open" else os.O_WRONLY
+            if isinstance(flags, int) and flags & (os.O_WRONLY | os.O_RDWR):
+                use.actions.append(_ACTION_BY_AUDIT_EVENT[event])
+
+    sys.addaudithook(record)  # Python cannot remove a hook, so it does nothing outside `run_checks`
 
 
 class EventLoopBlocked(BaseException):
@@ -187,21 +239,42 @@ async def _with_timeout(rule: str, calls: str, work: Awaitable[T]) -> T:
             async with asyncio.timeout(CHECK_TIMEOUT_S):
                 return await work
     except TimeoutError:
-        words = (
-            f"did not return within {CHECK_TIMEOUT_S:g} s; if it waits for its program, use `quorate resource "
-            "type check "
-            "--lab`"
-        )
-        raise _TimedOut(rule, f"{calls}: {words}") from None
+        raise _TimedOut(rule, f"{calls}: did not return within {CHECK_TIMEOUT_S:g} s", was_waiting=True) from None
     except EventLoopBlocked:
         words = "a method blocks, and would stop all resources of its process; use await for everything that takes time"
         raise _TimedOut(rule, f"{calls}: {words}") from None
 
 
-async def _add_checks(kind: type[ResourceType], properties: Mapping[str, PropertyValue], checks: list[Check]) -> None:
+def _failed_check(kind: type[ResourceType], rule: str, calls: str, outcome: Outcome, use: _MachineUse) -> Check:
+    """Return the result for an unexpected outcome. The check is skipped if the real machine can be the cause."""
+    problem = outcome.problem
+    words = outcome.words if problem is None else f"raised {describe_error(problem, kind)}"
+    is_query = problem is None and calls.endswith(("probe", "alive"))
+    if use.actions and (is_query or isinstance(problem, ResourceProblem | OSError)):
+        return Check(rule, "", f"the type {use.actions[-1]}" + ("" if problem is None else f", and {words}"))
+    return Check(rule, f"{calls}: {words}")
+
+
+async def _add_checks(
+    kind: type[ResourceType], properties: Mapping[str, PropertyValue], checks: list[Check], use: _MachineUse
+) -> None:
+    errors = set[str]()
+
+    def add_failure(rule: str, calls: str, outcome: Outcome) -> None:
+        check = _failed_check(kind, rule, calls, outcome, use)
+        if outcome.problem is not None:
+            if (error := describe_error(outcome.problem, kind)) in errors:
+                check = Check(rule, check.fault and f"{calls}: the same error", check.skipped and "the same reason")
+            errors.add(error)
+        checks.append(check)
+
     async def expect(rule: str, world: World, calls: str, is_expected: Callable[[Outcome], bool]) -> None:
+        use.actions.clear()
         outcome = await _with_timeout(rule, calls, run_calls(kind, properties, world, *calls.split()))
-        checks.append(Check(rule, "" if is_expected(outcome) else f"{calls}: {outcome.words}"))
+        if is_expected(outcome):
+            checks.append(Check(rule, ""))
+        else:
+            add_failure(rule, calls, outcome)
 
     def nothing_left(outcome: Outcome) -> bool:
         return not _holds_something(outcome.world)
@@ -269,14 +342,15 @@ async def _add_checks(kind: type[ResourceType], properties: Mapping[str, Propert
         lambda o: not succeeded(o) and nothing_left(o),
     )
     rule = "terminate works during online"
+    use.actions.clear()
+    use.context = None  # this check interrupts the wait for a program, so a timeout is a fault
     try:
         survives = await _with_timeout(rule, "online", _survives_interruption(kind, properties))
-        fault = "" if survives else "something was left on the node"
-    except Exception as problem:
-        if isinstance(problem, _TimedOut):
-            raise
-        fault = f"raised {type(problem).__name__}: {problem}"
-    checks.append(Check(rule, fault))
+        checks.append(Check(rule, "" if survives else "something was left on the node"))
+    except _TimedOut:
+        raise
+    except Exception as problem:  # noqa: BLE001 - whatever it raises is the outcome
+        add_failure(rule, "open online", Outcome(World(), problem=problem))
     used = {
         *(["process"] if once.programs else []),
         *(["address"] if once.addresses else []),

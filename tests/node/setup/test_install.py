@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from in_memory.node_context import SmallNode
 
+from quorate.adapters.encryption import Keyring
 from quorate.control.queries.networks import to_network_views
 from quorate.core.network.discovery import discover_networks
 from quorate.core.view.cluster_view import ClusterView
@@ -18,7 +19,7 @@ from quorate.model.base import replace
 from quorate.model.records import Put
 from quorate.model.resources.workload import CORE_GROUP_ID
 from quorate.node.daemon.watcher import Watcher
-from quorate.node.setup.create import cluster_ip_group_records
+from quorate.node.setup.create import SetupOptions, cluster_ip_group_records
 
 
 @pytest.fixture
@@ -53,7 +54,9 @@ async def test_first_start_writes_the_first_content_into_an_empty_store(node: Sm
 async def test_first_start_writes_the_core_group_of_a_cluster_that_was_created_with_an_address(node: SmallNode) -> None:
     cluster, spec = node.context.saved_cluster.cluster, node.context.saved_cluster.nodes[0]
     cluster = replace(cluster, networks={"a": "192.0.2.0/24"})
-    records = cluster_ip_group_records(cluster, spec, "192.0.2.10")
+    records = cluster_ip_group_records(
+        cluster, spec, SetupOptions("alpha", "n1", {}, address="192.0.2.10"), Keyring(bytes)
+    )
     node.context.saved_cluster = replace(node.context.saved_cluster, core_group=records)
     await Watcher(node.context, node.decisions, ()).initialize_store()
     written = await node.context.store.read(keys=list(records))

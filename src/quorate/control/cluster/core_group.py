@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import ipaddress
 import itertools
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
@@ -27,6 +27,7 @@ from quorate.schema.resources import NewResource, ResourceChange
 
 CORE_GROUP_NAME: Final = "cluster"
 ADDRESS_RESOURCE_NAME: Final = "cluster-address"
+NAME_RESOURCE_NAME: Final = "cluster-name"
 
 
 def change_cluster_address(view: ClusterView, address: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -71,6 +72,20 @@ def change_cluster_address(view: ClusterView, address: str, change_context: Chan
     combined.add(create_resource(combined.view, new_address, replace(change_context, id=CORE_ADDRESS_RESOURCE_ID)))
     combined.add(start_group(combined.view, CORE_GROUP_ID, change_context))
     return combined.build(done)
+
+
+def add_dns_name(
+    view: ClusterView, properties: Mapping[str, PropertyValue], change_context: ChangeContext
+) -> Transaction[ChangeResult]:
+    """Add a Network Name with these properties, which leads to the cluster's virtual IP. May raise Refused."""
+    new = NewResource(
+        name=NAME_RESOURCE_NAME,
+        group=CORE_GROUP_ID,
+        type="network_name",
+        properties={**properties, "address": cluster_address(view)},
+        depends_on=f"[{view.resources[CORE_ADDRESS_RESOURCE_ID].record.name}]",
+    )
+    return create_resource(view, new, change_context)
 
 
 def update_dns_names(

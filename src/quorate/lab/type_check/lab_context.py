@@ -53,7 +53,7 @@ class LabContext(RecordingContext):
         )
         self.address_table = AddressTable(None)
         self.addresses = VirtualIpManager(self.resource_id, self.address_table, handles, self._lease_is_valid, self.log)
-        self.units = SystemdUnitManager(self.resource_id, handles, self._lease_is_valid)
+        self.units = SystemdUnitManager(self.resource_id, handles, self._lease_is_valid, environment.copy, self.socket)
         self.mounts = MountManager(
             self.resource_id, handles, self._lease_is_valid, self.lines.append, self._cluster.handle
         )

@@ -33,6 +33,7 @@ from quorate.resources.loading.custom_types import load_type_class
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.schema.resource_types import TypeCheck
+from quorate.sdk.error_location import describe_error
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem, ResourceType
 from quorate.sdk.testing import EventLoopBlocked, abort_if_blocked
@@ -246,7 +247,7 @@ class ConformanceTest:
             except (ResourceProblem, FacilityError, TimeoutError):
                 pass
             except Exception as problem:
-                what = f"{definition.name}={wrong}: online raised {problem!r}"
+                what = f"{definition.name}={wrong}: online raised {describe_error(problem, self._kind)}"
                 raise RuleViolation(what, "raise CannotComeOnlineHere or ResourceFailed with a sentence") from problem
             await self._call(resource, "terminate")
             await self._require_no_leftovers(
@@ -292,7 +293,7 @@ class ConformanceTest:
                 f"{method} blocked the event loop", "use await for everything that takes time"
             ) from None
         except Exception as problem:
-            raise RuleViolation(f"{method} raised {problem!r}") from problem
+            raise RuleViolation(f"{method} raised {describe_error(problem, self._kind)}") from problem
 
     async def _is_alive(self, resource: ResourceType) -> bool:
         """Return the result of `is_alive`. A type may raise ResourceFailed instead of False, to give a reason."""

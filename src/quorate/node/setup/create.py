@@ -18,8 +18,10 @@ from typing import Final, cast
 
 from quorate.adapters import pki
 from quorate.adapters.contexts import ClientContext, save_context
-from quorate.control.cluster.core_group import change_cluster_address
+from quorate.adapters.encryption import Keyring
+from quorate.control.cluster.core_group import add_dns_name, change_cluster_address
 from quorate.control.execution.change import ChangeContext
+from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.core.authority.timings import PROFILES
@@ -32,6 +34,7 @@ from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY
 from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, warning
 from quorate.model.records import Put
 from quorate.model.resources.properties import check_property_value
+from quorate.model.resources.resource_type import check_properties, parse_type_properties
 from quorate.model.security.users import MAX_VALIDITY_DAYS, UserCertificate
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
@@ -40,6 +43,8 @@ from quorate.node.keys.certificate_signer import build_pki_files, issue_credenti
 from quorate.node.keys.key_files import generate_keys, initial_keys
 from quorate.node.setup.install import NodeInstallation, address_problems, install_node, machine_problems, resolve_ports
 from quorate.node.setup.progress import ProgressCallback, ProgressReporter
+from quorate.ports.secret_keys import SecretKeys
+from quorate.resources import network_name
 
 FIRST_USER_NAME: Final = "administrator"
 
@@ -65,6 +70,8 @@ class SetupOptions(LocalValue):
     check_addresses: bool = True
     address: str = ""
     """The cluster's virtual IP, at which clients reach it. Empty for none."""
+    dns: Mapping[str, str] = {}
+    """The properties of the Network Name that leads to `address`, with its secret `key`. Empty for none."""
 
 
 def create_cluster(
@@ -82,9 +89,10 @@ def create_cluster(
         progress.advance(network, min(10 + 5 * number, 45))
         problems += address_problems({network: address}) if options.check_addresses else []
     cluster_id = str(uuid.uuid4())
+    held = initial_keys(generate_keys(cluster_id, 1))
     saved: SavedCluster | None = None
     try:
-        saved = plan_cluster(options, cluster_id, ports)
+        saved = plan_cluster(options, cluster_id, ports, Keyring(held.secret_keys.encode))
     except Refused as refused:
         problems += refused.problems
     if saved is None or has_errors(problems):
@@ -93,7 +101,6 @@ def create_cluster(
     progress.end(50)
     progress.start("create the keys", options.name)
     node = saved.nodes[0]
-    held = initial_keys(generate_keys(cluster_id, 1))
     key = pki.generate_key()
     request = pki.create_csr(key, node.name)
     node = replace(node, public_key=pki.csr_key_hash(request))
@@ -155,16 +162,25 @@ def option_problems(options: SetupOptions, nodes: Iterable[str]) -> list[Problem
     problems = name_problems(options.name, "name")
     problems += [one for node in nodes for one in name_problems(node, f"node.{node}", host=True)]
     problems += check_property_value(CLUSTER_ADDRESS_PROPERTY, options.address, "address") if options.address else []
-    return problems + (_fabric_prefix(options, "", {})[1] if options.fabric else [])
+    return problems + _dns_problems(options) + (_fabric_prefix(options, "", {})[1] if options.fabric else [])
 
 
-def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int]) -> SavedCluster:
+def _dns_problems(options: SetupOptions) -> list[Problem]:
+    if not options.dns:
+        return []
+    given = parse_type_properties(network_name.MANIFEST, {**options.dns, "address": options.address})
+    return list(check_properties(network_name.MANIFEST, given, "dns"))
+
+
+def plan_cluster(
+    options: SetupOptions, cluster_id: str, ports: Mapping[str, int], secret_keys: SecretKeys
+) -> SavedCluster:
     """Build the initial records of the cluster and its first node. Raises Refused if the options are invalid."""
     problems = name_problems(options.name, "name") + name_problems(options.node_name, "node_name", host=True)
     if options.profile not in PROFILES:
         problems.append(unknown_name_error("profile", options.profile, PROFILES, "profile"))
     everything, network_problems = _parse_interfaces(options.networks, options.client_networks)
-    problems += network_problems
+    problems += network_problems + _dns_problems(options)
     interfaces = {name: interface for name, interface in everything.items() if name in options.networks}
     prefix = ""
     if options.fabric:
@@ -191,7 +207,7 @@ def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int
         api_port=ports["api_port"], heartbeat_port=ports["heartbeat_port"],
         client_port=ports["client_port"], peer_port=ports["peer_port"],
     )  # fmt: skip
-    core_group = cluster_ip_group_records(cluster, node, options.address) if options.address else {}
+    core_group = cluster_ip_group_records(cluster, node, options, secret_keys) if options.address else {}
     return SavedCluster(cluster_id=cluster_id, cluster=cluster, nodes=(node,), core_group=core_group)
 
 
@@ -268,12 +284,14 @@ def _fabric_prefix(
     return str(chosen), problems
 
 
-def cluster_ip_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> dict[str, bytes]:
-    """Return the etcd keys and values that define the built-in group for the cluster's virtual IP `address`.
+def cluster_ip_group_records(
+    cluster: ClusterSpec, node: NodeSpec, options: SetupOptions, secret_keys: SecretKeys
+) -> dict[str, bytes]:
+    """Return the etcd keys and values that define the built-in group for the cluster's virtual IP and DNS name.
 
     May raise Refused. etcd is not running yet, so the caller saves the result in a file for the daemon's first start.
     """
-    if problems := check_property_value(CLUSTER_ADDRESS_PROPERTY, address, "address"):
+    if problems := check_property_value(CLUSTER_ADDRESS_PROPERTY, options.address, "address"):
         raise Refused(problems)
     view = ClusterView().copy_with_writes(
         [(keys.SPEC_CLUSTER, encode(cluster)), (f"{keys.SPEC_NODE}{node.node}", encode(node))]
@@ -287,9 +305,13 @@ def cluster_ip_group_records(cluster: ClusterSpec, node: NodeSpec, address: str)
         id=str(uuid.uuid4()),
         audit_id="",
         types=InstalledTypes(),
+        secret_keys=secret_keys,
     )
-    change = change_cluster_address(view, address, change_context)
-    return {write.key: write.value for write in change.writes if isinstance(write, Put)}
+    combined = TransactionBuilder(view)
+    combined.add(change := change_cluster_address(view, options.address, change_context))
+    if options.dns:
+        combined.add(add_dns_name(combined.view, options.dns, change_context))
+    return {write.key: write.value for write in combined.build(change.result).writes if isinstance(write, Put)}
 
 
 def is_virtual_machine(cpuinfo: Path = Path("/proc/cpuinfo"), firmware: Path = Path("/sys/class/dmi/id")) -> bool:

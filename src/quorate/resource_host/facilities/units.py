@@ -14,8 +14,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import pwd
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
@@ -23,14 +24,16 @@ from quorate import _compat
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed, UnitStatus
 from quorate.files.cgroups import cgroup_directory, cgroup_pids, set_frozen
-from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
+from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_environment, write_stop_list
 from quorate.model.base import replace
 from quorate.model.resources.unit_analysis import UnitAnalysis
 from quorate.resource_host.facilities.handles import HandlesClient
+from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resource_host.facilities.unit_stop import stop_and_verify_unit
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
+from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.units import UnitFailed, UnitMissing, Units
 from quorate.wire.handles import UnitHandle
@@ -41,6 +44,8 @@ MIN_UNIT_POLL_INTERVAL_S: Final = 0.005
 MAX_UNIT_POLL_INTERVAL_S: Final = 0.5
 UNIT_CLEANUP_TIMEOUT_S: Final = 5.0
 """How long systemd may clean up after a unit's main process has crashed. After that, the unit counts as failed."""
+USER_LOOKUP_TIMEOUT_S: Final = 2.0
+"""A directory server that does not respond delays the start of a unit by as much."""
 JOURNAL_TIMEOUT_S: Final = 1.0
 """The timeout for reading the journal after a failed start. A restart or failover is delayed by as much."""
 
@@ -48,7 +53,16 @@ JOURNAL_TIMEOUT_S: Final = 1.0
 class SystemdUnitManager(Units):
     """Runs the systemd units of one resource."""
 
-    def __init__(self, resource_id: str, handles: HandlesClient, lease_is_valid: Callable[[], bool]) -> None:
+    def __init__(
+        self,
+        resource_id: str,
+        handles: HandlesClient,
+        lease_is_valid: Callable[[], bool],
+        environment: Callable[[], Mapping[str, str]] = dict,
+        cluster_socket: ProgramSocket | None = None,
+    ) -> None:
+        self._environment = environment
+        self._cluster_socket = cluster_socket
         self._resource_id = resource_id
         self._handles = handles
         self._lease_is_valid = lease_is_valid
@@ -81,6 +95,7 @@ class SystemdUnitManager(Units):
             raise UnitMissing(f"this node has no systemd unit {unit}")
         if form.fault or form.refusal:
             raise UnitMissing(f"{unit} {form.fault or form.refusal}")
+        await self._offer_socket(unit, status.user)
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired")
         handle = UnitHandle(unit, status.cgroup)
@@ -114,6 +129,18 @@ class SystemdUnitManager(Units):
         if not form.needs_stop and not status.has_watchdog:
             await self._allow_freezing(handle)
         self._watches[unit] = start_task(self._watch(unit, status, on_end), f"watch {unit}")
+
+    async def _offer_socket(self, unit: str, user: str) -> None:
+        """Let the unit's programs reach the cluster. Most units never do, so no problem here prevents the start."""
+        if self._cluster_socket is None:
+            return
+        with contextlib.suppress(OSError, KeyError):  # with DynamicUser=, the user does not exist yet
+            path = self._cluster_socket.open()
+            write_environment(unit, {**self._environment(), "QUORATE_SOCKET": path})
+            if user:
+                async with asyncio.timeout(USER_LOOKUP_TIMEOUT_S):
+                    number = int(user) if user.isdecimal() else (await in_thread(pwd.getpwnam, user)).pw_uid
+                os.chown(path, number, -1)
 
     async def _allow_freezing(self, handle: UnitHandle) -> None:
         """Allow a started systemd unit to be frozen on lease expiry. Freezing it earlier could time out its start."""

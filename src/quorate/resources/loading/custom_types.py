@@ -32,6 +32,7 @@ from quorate.model.resources.resource_type import Manifest, check_manifest
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
+from quorate.sdk.error_location import describe_error
 from quorate.sdk.resource_type import ResourceType
 
 ENTRY_POINT_GROUP: Final = "quorate.types"
@@ -196,7 +197,7 @@ def _load_checked(location: Path | str, load: Callable[[], object]) -> type[Reso
     except TypeLoadError:
         raise
     except (Exception, SystemExit) as problem:
-        raise TypeLoadError(f"{location} cannot be loaded: {type(problem).__name__}: {problem}") from problem
+        raise TypeLoadError(f"{location} cannot be loaded: {describe_error(problem, location)}") from problem
     if not (isinstance(found, type) and issubclass(found, ResourceType) and hasattr(found, "manifest")):
         raise TypeLoadError(f"{location} is not a resource type with a manifest")
     try:

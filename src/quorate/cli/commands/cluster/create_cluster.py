@@ -20,6 +20,7 @@ from quorate.cli.remote_hosts import (
     ssh_options,
     validate_hosts,
 )
+from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, local_command, parse_pairs, print_problem, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_json
 from quorate.core.authority.timings import PROFILES
@@ -75,6 +76,9 @@ node_name_option = click.option(
 @click.option(
     "--address", default="", callback=reject_empty, metavar="ADDRESS", help="Virtual IP of the cluster itself."
 )
+@click.option("--dns-name", default="", callback=reject_empty, metavar="NAME", help="DNS name of this virtual IP.")
+@click.option("--dns", multiple=True, metavar="NAME=VALUE", help="Its properties, such as server and key_name.")
+@click.option("--dns-key-file", default="", callback=reject_empty, metavar="FILE", help="Its secret TSIG key.")
 @click.option(
     "--fabric-prefix",
     default="",
@@ -97,6 +101,9 @@ def create(
     client_networks: tuple[str, ...],
     profile: str,
     address: str,
+    dns_name: str,
+    dns: tuple[str, ...],
+    dns_key_file: str,
     fabric_prefix: str,
     no_fabric: bool,
     ports: tuple[str, ...],
@@ -131,6 +138,7 @@ def create(
         ports=parse_number_pairs("--port", ports),
         check_addresses=not no_check,
         address=address,
+        dns=_dns_properties(address, dns_name, dns, dns_key_file),
     )
     if hosts:
         refuse_options("with names of machines", "node_name")
@@ -138,6 +146,16 @@ def create(
     else:
         refuse_options("without names of machines", "ssh", "sudo", "yes")
         _create_locally(session, options)
+
+
+def _dns_properties(address: str, name: str, properties: tuple[str, ...], key_file: str) -> dict[str, str]:
+    """Return the properties of the cluster's Network Name, or none if no option asks for it. May raise Refused."""
+    if not (name or properties or key_file):
+        return {}
+    needed, command = {"--address": address, "--dns-name": name, "--dns-key-file": key_file}, "quorate cluster create"
+    if missing := [option for option, given in needed.items() if not given]:
+        raise Refused([error("option_missing", command=command, option=option) for option in missing])
+    return {**parse_pairs("--dns", properties), "name": name, "key": read_secret("--dns-key-file", key_file)[0]}
 
 
 def _create_locally(session: Session, options: SetupOptions) -> None:
@@ -200,9 +218,13 @@ def _create_over_ssh(
         *(("--fabric-prefix", options.fabric_prefix) if options.fabric_prefix else ()),
         *(() if options.fabric else ("--no-fabric",)),
     ]
+    dns = dict(options.dns)
+    key = dns.pop("key", "").encode()  # it must not appear in a list of processes
+    if dns:
+        first += [f"--dns-name={dns.pop('name')}", "--dns-key-file=-", *(f"--dns={n}={v}" for n, v in dns.items())]
     each = [f"--port={name}={port}" for name, port in options.ports.items()]
     try:
-        status = ClusterSetup(options.name, proposal, first, each, run, echo_progress_line).execute()
+        status = ClusterSetup(options.name, proposal, first, each, run, echo_progress_line, secret=key).execute()
     except SetupStepFailed as failed:
         session.fail([failed.problem], ExitStatus.FAILED)
     if session.as_json:

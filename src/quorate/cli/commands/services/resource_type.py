@@ -149,7 +149,8 @@ def check_type(
     r"""Check a resource type that you have written, or an OCF agent.
 
     Give the name of an installed type, or a `.py` file. The command calls the methods of the type in every order, but
-    everything that the type uses through its context exists only in memory.
+    everything that the type uses through its context exists only in memory. Rules that need the real program are
+    skipped.
 
     With --lab, the type starts and stops real programs, on a machine that is created only for the check. The command
     kills and freezes them, interrupts the start, and looks for everything that is left. Use --lab for OCF agents, for
@@ -210,6 +211,6 @@ def check_type(
         raise Refused([error("type_check_needs_lab", type=manifest.name)])
     else:
         in_memory = asyncio.run(run_checks(kind, given))
-        checks = tuple(TypeCheck(rule=one.rule, fault=one.fault) for one in in_memory)
+        checks = tuple(TypeCheck(rule=one.rule, fault=one.fault, skipped=one.skipped) for one in in_memory)
     session.show(TypeCheckResult(type=manifest.name, checks=checks))
     sys.exit(ExitStatus.FAILED if any(one.fault and not one.advice for one in checks) else ExitStatus.OK)

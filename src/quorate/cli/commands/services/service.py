@@ -49,7 +49,18 @@ from quorate.schema.objects import ClusterStatus, GroupList, GroupView, Resource
 from quorate.schema.preflight import preflight_request
 from quorate.schema.resources import NewResource
 
-SERVICE_TEMPLATE_OPTIONS: Final = ("unit", "program", "agent", "container", "vm", "share", "smb", "postgresql", "redis")
+SERVICE_TEMPLATE_OPTIONS: Final = (
+    "unit",
+    "program",
+    "agent",
+    "container",
+    "vm",
+    "share",
+    "smb",
+    "postgresql",
+    "redis",
+    "type",
+)
 REPLICATED_DISK_PROPERTY_PATTERN: Final = re.compile(
     r"(minor|take_over_from|resync_rate_mib|copy_rate_mib|disk_timeout_ms|device@[^=]+)="
 )
@@ -78,6 +89,7 @@ FIRST_START_TIMEOUT_S: Final = 120.0
 @click.option("--smb", metavar="DIR", callback=reject_empty, help="Share this over SMB. Needs users.")
 @click.option("--postgresql", is_flag=True, help="Create a PostgreSQL database with replicas.")
 @click.option("--redis", is_flag=True, help="Create Redis with replicas. Needs password.")
+@click.option("--type", metavar="TYPE", callback=reject_empty, help="Run a resource of this custom type.")
 @click.option("--address", metavar="ADDRESS/PREFIX", callback=reject_empty, help="The virtual IP for clients.")
 @click.option("--mode", type=click.Choice(["arp", "routed"]), help="How the virtual IP is announced. BGP: routed.")
 @click.option("--probe-port", metavar="PORT", callback=reject_empty, help="Port for a load balancer's health probes.")
