@@ -33,7 +33,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error, quote_name
 from quorate.ports.worker import Worker
 from quorate.schema.api_operation import WRITE_QUERY_PARAMETERS, ApiRequest, NoInput
-from quorate.schema.changes import ChangeResponse
+from quorate.schema.changes import ChangeOutcome, ChangeResponse
 
 InputT = TypeVar("InputT", bound=Value)
 ResponseT = TypeVar("ResponseT", bound=Value)
@@ -192,7 +192,7 @@ class ApiCall(LocalValue, Generic[InputT]):
             context.note("info", "change", operation=change_context.audit_id, author=self.author, object=done.name)
         if self.on_committed is not None:
             self.on_committed()
-        outcome: WaitOutcome | str = "accepted"
+        outcome: ChangeOutcome = "accepted"
         warnings = done.warnings
         if wait_s is not None and until is not None:
             condition = _lazy_condition(until, done)

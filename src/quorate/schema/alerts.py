@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
+from quorate.model.formats import Timestamp, TimestampOrEmpty
 from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
 from quorate.schema.objects import Freshness
 
@@ -129,9 +130,9 @@ class AlertView(Value, frozen=True, kw_only=True):
     """The problem, as a sentence."""
     next_step: str
     """What an administrator should do about it."""
-    began_at: str
+    began_at: Timestamp
     """When the alert was raised."""
-    ended_at: str
+    ended_at: TimestampOrEmpty
     """When the problem was resolved, or the incident ended. Empty if the problem still exists."""
     deliveries: tuple[AlertDelivery, ...]
     """The result for each receiver that the cluster has tried to notify."""

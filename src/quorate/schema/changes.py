@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal, TypeAlias
+from typing import Annotated, Any, Literal, TypeAlias
 
 from quorate.model.base import Value
+from quorate.model.formats import Timestamp, one_of
 from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.objects import Freshness
 from quorate.schema.previews import Preview
+
+ChangeOutcome = Literal["accepted", "done", "failed", "pending", "preview"]
 
 
 class ChangeResponse(Value, frozen=True, kw_only=True):
@@ -25,7 +28,7 @@ class ChangeResponse(Value, frozen=True, kw_only=True):
     """The name of the changed object."""
     changed: bool
     """False if nothing was written: the object was in the requested state already, or this is a preview."""
-    outcome: str
+    outcome: ChangeOutcome
     """`accepted`: the request did not wait for the effect. `done`: the change has taken effect. `failed`: it has not,
     and `problems` says why. `pending`: `wait_s` passed first. `preview`: nothing was changed."""
     operation: str = ""
@@ -53,7 +56,7 @@ class Operation(Value, frozen=True, kw_only=True):
     """The id of the change that started the operation. The response to that change has it as `operation`."""
     verb: OperationVerb
     """What the operation does. `online` starts a group on a node other than its owner."""
-    kind: str
+    kind: Literal["group", "node"]
     """The kind of object that the operation acts on."""
     name: str
     """The name of that group or node."""
@@ -63,7 +66,7 @@ class Operation(Value, frozen=True, kw_only=True):
     """The user who requested the operation. Known only for operations on groups, and for evictions."""
     reason: str = ""
     """The reason that `author` gave. Empty if there is none."""
-    began_at: str = ""
+    began_at: Timestamp = ""
     """When the operation was requested."""
 
 
@@ -86,7 +89,7 @@ class RenameRequest(Value, frozen=True, kw_only=True):
 class ChangeRequest(Value, frozen=True, kw_only=True):
     """One change in a batch, given as the method, path and body of the equivalent single request."""
 
-    method: str = "POST"
+    method: Annotated[str, one_of("POST", "PATCH", "PUT", "DELETE")] = "POST"
     """The HTTP method of the single request."""
     path: str
     """The path, such as `/v1/groups`."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
+from quorate.model.formats import TimestampOrEmpty
 from quorate.schema.objects import Freshness
 
 CheckDisplayState = Literal["passed", "failed", "recovering", "unknown"]
@@ -66,7 +67,7 @@ class NodeCheckResult(Value, frozen=True, kw_only=True):
     """The name of the node that runs the check."""
     state: CheckDisplayState
     """`recovering` means that the check succeeds again, but not yet for `recovery_ms`."""
-    since: str = ""
+    since: TimestampOrEmpty = ""
     """When the check entered this state. Empty if the state is `unknown`."""
     problem: str = ""
     """The error that made the check fail."""

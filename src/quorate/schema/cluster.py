@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.cluster.nodes import EvictedNode
+from quorate.model.formats import TimestampOrEmpty
 from quorate.model.security.shared_keys import NodeKeys
 from quorate.schema.objects import Freshness
 
@@ -33,7 +34,7 @@ class ClusterCertificateView(Value, frozen=True, kw_only=True):
     """The addresses and DNS names of the cluster. Empty if the cluster has no address of its own."""
     certificate: str = ""
     """The certificate in PEM format. Empty if the cluster has none, or is still issuing it."""
-    expires_at: str = ""
+    expires_at: TimestampOrEmpty = ""
     """When the certificate expires. Empty if there is none."""
     is_custom: bool = False
     """True if an administrator provided the certificate."""

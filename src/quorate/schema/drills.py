@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.cluster.drills import DrillKind, DrillState
+from quorate.model.formats import Timestamp
 from quorate.schema.objects import Freshness
 
 
@@ -41,7 +42,7 @@ class DrillView(Value, frozen=True, kw_only=True):
     because it was not safe."""
     author: str = ""
     """Who started the drill."""
-    at: str
+    at: Timestamp
     """When the drill was requested."""
     duration_s: float = 0.0
     """The seconds from the start of the drill until the whole cluster had recovered. 0 if it has not ended."""

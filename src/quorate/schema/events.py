@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
+from quorate.model.formats import TimestampOrEmpty
 
 
 class Event(Value, frozen=True, kw_only=True):
@@ -10,7 +11,7 @@ class Event(Value, frozen=True, kw_only=True):
 
     id: str
     """The position in this node's stream. Pass it as `after` to continue behind this event."""
-    at: str
+    at: TimestampOrEmpty
     """When the node saw the event. Empty for the event `reconnected`."""
     kind: str
     """The code of the event, such as `network_state`. New versions add kinds. `reconnected` means that events were

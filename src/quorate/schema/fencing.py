@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from typing import Annotated, Literal, get_args
+
 from quorate.model.base import Value
 from quorate.model.cluster.fencing import FenceAction
+from quorate.model.formats import Timestamp, one_of
 from quorate.schema.objects import Freshness
 
 
@@ -62,13 +65,13 @@ class FenceDeviceChange(Value, frozen=True, kw_only=True):
 class FenceAttemptView(Value, frozen=True, kw_only=True):
     """One past attempt to fence a node: the call of the fence agent and its result."""
 
-    at: str
+    at: Timestamp
     """When the fence agent was called."""
     node: str
     """The name of the node that was to be fenced."""
     device: str
     """The name of the fence device."""
-    action: str
+    action: Annotated[str, one_of(*get_args(FenceAction))]
     """What the agent was told to do with the node's power."""
     succeeded: bool
     """True if the agent reported success."""
@@ -95,7 +98,7 @@ class FenceDeviceView(Value, frozen=True, kw_only=True):
     """The names of the secret parameters."""
     secrets_missing: tuple[str, ...] = ()
     """The names of secret parameters whose values are missing after a restore. An administrator must set them again."""
-    action: str
+    action: FenceAction
     """Whether a fenced node stays off, or is powered on again. A level with several devices always uses `off`."""
     level: int
     """From 1 to 9. The lowest level is tried first. A level succeeds only if all its devices succeed."""
@@ -123,7 +126,7 @@ class FenceDeviceList(Value, frozen=True, kw_only=True):
 class FenceCheck(Value, frozen=True, kw_only=True):
     """One call of the fence agent during a test, which powers nothing off."""
 
-    action: str
+    action: Literal["monitor", "status"]
     """`monitor` checks that the device responds. `status` queries the power of one plug."""
     node: str = ""
     """The name of the node whose plug was queried. Empty if the call checks the device as a whole."""

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from quorate.model.base import Value
+from quorate.model.formats import one_of
 from quorate.model.resources.properties import PropertyValue
 
 
@@ -13,7 +16,7 @@ class NewGroup(Value, frozen=True, kw_only=True):
     """The name, unique among groups."""
     preferred_owners: tuple[str, ...] = ()
     """The names of the nodes that the group prefers, the most preferred first. Empty means no preference."""
-    failback: str = ""
+    failback: Annotated[str, one_of("", "prevent", "immediate")] = ""
     """`immediate` returns the group to a preferred owner that is available again, and `prevent` does not. If empty, the
     property `auto_failback_type` decides."""
     properties: dict[str, PropertyValue] = {}

@@ -3,7 +3,14 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.monitoring.incident import IncidentEntry, IncidentNote, IncidentOutcome, PhaseDurations
+from quorate.model.formats import Timestamp
+from quorate.model.monitoring.incident import (
+    IncidentCause,
+    IncidentEntry,
+    IncidentNote,
+    IncidentOutcome,
+    PhaseDurations,
+)
 from quorate.schema.objects import Freshness
 
 
@@ -12,9 +19,9 @@ class IncidentSummary(Value, frozen=True, kw_only=True):
 
     id: str
     """The revision at which the incident began. A second one at that revision is `REVISION.2`, and so on."""
-    at: str
+    at: Timestamp
     """The time when the incident started, in UTC."""
-    cause: str
+    cause: IncidentCause
     """What happened first. `suspension` means that nodes had no lease for a while."""
     nodes: tuple[str, ...]
     """The names of the nodes that failed or lost their leases, or on which the resource failed."""
@@ -64,9 +71,9 @@ class IncidentView(Value, frozen=True, kw_only=True):
     """The revision and the age of the data in this response."""
     id: str
     """The revision at which the incident began. A second one at that revision is `REVISION.2`, and so on."""
-    at: str
+    at: Timestamp
     """The time when the incident started, in UTC."""
-    cause: str
+    cause: IncidentCause
     """What happened first. `suspension` means that nodes had no lease for a while."""
     nodes: tuple[str, ...]
     """The names of the nodes that failed or lost their leases, or on which the resource failed."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.schema.objects import Freshness
+from quorate.schema.objects import Freshness, NodeDistance
 
 
 class ReceivedHeartbeat(Value, frozen=True, kw_only=True):
@@ -26,7 +26,7 @@ class HeartbeatPathView(Value, frozen=True, kw_only=True):
     """The name of the node that sends them."""
     heard: bool
     """True if heartbeats arrive. False if the path counts as lost."""
-    distance: str = "same_subnet"
+    distance: NodeDistance = "same_subnet"
     """Where the two nodes are relative to each other. This selects the heartbeat timings."""
     heartbeat_ms: int = 0
     """The time between two heartbeats of the sender, in ms."""

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from quorate.model.base import Value
+from quorate.model.formats import one_of
 
 
 class DrainRequest(Value, frozen=True, kw_only=True):
@@ -15,7 +18,7 @@ class DrainRequest(Value, frozen=True, kw_only=True):
 class ResumeRequest(Value, frozen=True, kw_only=True):
     """The request to resume a node after a drain (behaviours 02 §7)."""
 
-    failback: str = "policy"
+    failback: Annotated[str, one_of("policy", "immediate")] = "policy"
     """With `immediate`, all drained groups return to the node. With `policy`, each follows its own failback setting."""
 
 

@@ -5,17 +5,22 @@ The functions in `control.queries` create these views.
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal, get_args
 
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.base import Value
-from quorate.model.cluster.topology import InterfaceState, NetworkState
+from quorate.model.cluster.membership import StopProof
+from quorate.model.cluster.nodes import ProfileName
+from quorate.model.cluster.topology import InterfaceState, NetworkRole, NetworkState
+from quorate.model.formats import TimestampOrEmpty, UnixTime, WholeUnixTime, one_of
 from quorate.model.problems import Problem
 from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import BackupTimes, Lag, ReplicaRole
 from quorate.model.resources.workload import DisplayResourceState, GroupState
+from quorate.model.security.users import RoleName
 
+NodeDistance = Literal["same_subnet", "cross_subnet", "cross_site"]
 NodeState = Literal[
     "up", "suspended", "paused", "draining", "stopping", "joining", "down", "being_evicted", "in_quarantine"
 ]
@@ -55,7 +60,7 @@ class NodeView(Value, frozen=True, kw_only=True):
     """`paused`: the node takes no new groups. `draining`: its groups are leaving. `suspended`: it waits for a new
     lease. `joining`: it waits to be admitted. `in_quarantine`: it failed too often, and is not admitted for some
     time."""
-    since: str = ""
+    since: TimestampOrEmpty = ""
     """The time when the node entered its state, or empty if unknown.
 
     For a node that is up, this is when the cluster admitted it, even if it has been paused since."""
@@ -79,7 +84,7 @@ class NodeView(Value, frozen=True, kw_only=True):
     """The names of the groups that the node owns, including offline ones."""
     incarnation: str = ""
     """The id of the node's current or last membership. It changes when the node rejoins. Empty if it was never up."""
-    proof: str = ""
+    proof: StopProof = ""
     """The proof that nothing from the node's last incarnation is still running. Empty if the node is not down."""
     attestation: str = ""
     """Who confirmed that the node is powered off, when and why.
@@ -97,7 +102,7 @@ class NodeView(Value, frozen=True, kw_only=True):
     """The etcd version that the node's etcd member last ran."""
     installed_etcd: str = ""
     """The etcd version that the member would run if it started now."""
-    quarantined_until: str = ""
+    quarantined_until: TimestampOrEmpty = ""
     """The time when the node's quarantine ends, in UTC. Empty if the node is not in quarantine."""
     failures: int = 0
     """The number of the node's failures that count for a quarantine.
@@ -161,7 +166,7 @@ class ResourceView(Value, frozen=True, kw_only=True):
     """The name of the node that owns the resource's group. Empty if there is none."""
     detail: str = ""
     """What the owner reports besides the state, such as the error of a failed resource. Often empty."""
-    reported: str = ""
+    reported: Annotated[str, one_of("", "cannot_here", "cannot_anywhere")] = ""
     """What the resource type reported, if it says more than the state.
 
     `cannot_here` (127): the resource cannot run on this node. `cannot_anywhere` (126): the resource cannot run on any
@@ -173,15 +178,15 @@ class ResourceView(Value, frozen=True, kw_only=True):
     """The number of restarts on the owner within the restart period, without one that is still pending."""
     failures: FailureCounts = FailureCounts()
     """The number of failures since the counters were last cleared."""
-    changed_at: str = ""
+    changed_at: TimestampOrEmpty = ""
     """The time when the resource's owner saw the state change, or empty if unknown."""
     last_failure: str = ""
     """The error of the most recent failure. Empty if none is recorded."""
-    failed_at: str = ""
+    failed_at: TimestampOrEmpty = ""
     """When the most recent failure happened. Empty if none is recorded."""
-    restart_at: str = ""
+    restart_at: TimestampOrEmpty = ""
     """The time of the next restart, if the resource has failed and is in its restart delay. Otherwise empty."""
-    retry_at: str = ""
+    retry_at: TimestampOrEmpty = ""
     """The time of the next attempt to start the resource after all restarts failed.
 
     `retry_at` is empty if no further attempt will follow.
@@ -288,7 +293,7 @@ class GroupView(Value, frozen=True, kw_only=True):
     """The state that an administrator has requested."""
     owner: str = ""
     """The name of the node that the group is assigned to, also while it is offline. Empty if it has none."""
-    since: str = ""
+    since: TimestampOrEmpty = ""
     """The time when the group was assigned to this owner, or empty if unknown."""
     moving_to: str = ""
     """The name of the node to which the group is moving. Empty if it is not moving."""
@@ -303,7 +308,7 @@ class GroupView(Value, frozen=True, kw_only=True):
     """The same reasons as data."""
     preferred_owners: tuple[str, ...] = ()
     """The names of the nodes that the group prefers, the most preferred first. Empty means no preference."""
-    failback: str = "prevent"
+    failback: Literal["prevent", "immediate"] = "prevent"
     """`immediate` if the group returns to a preferred owner that is available again, within its failback window if it
     has one. `prevent` if it stays."""
     failures: FailureCounts = FailureCounts()
@@ -366,7 +371,7 @@ class StoreView(Value, frozen=True, kw_only=True):
     """The number of voters that must be up for quorum."""
     further_losses: int = 0
     """The number of voters that can still be lost before the cluster database stops accepting changes."""
-    votes: str = "static"
+    votes: Literal["static", "dynamic"] = "static"
     """`dynamic` if the cluster adjusts the votes when nodes leave and return."""
 
 
@@ -412,7 +417,7 @@ class NetworkView(Value, frozen=True, kw_only=True):
     """The name, unique among networks."""
     description: str
     """Free text for administrators."""
-    role: str
+    role: NetworkRole
     """What the network carries: traffic between nodes (`cluster`), virtual IPs (`client`), `both` or `none`."""
     role_value: int
     """`role` as the number that WSFC uses: 0 none, 1 cluster, 2 client, 3 both."""
@@ -441,8 +446,8 @@ class NetworkView(Value, frozen=True, kw_only=True):
 class HeartbeatIntervalsView(Value, frozen=True, kw_only=True):
     """The heartbeat timings between nodes in the same subnet, in different subnets, or in different sites."""
 
-    distance: str
-    """The distance between the nodes: `same_subnet`, `cross_subnet` (they have no common network) or `cross_site`."""
+    distance: NodeDistance
+    """Where the nodes are relative to each other. `cross_subnet` means that they have no common network."""
     heartbeat_ms: int
     """The time between two heartbeats, in milliseconds."""
     threshold: int
@@ -473,7 +478,7 @@ class ClusterStatus(Value, frozen=True, kw_only=True):
     """The virtual IP of the cluster itself. Empty if it has none."""
     as_of: Freshness
     """The revision and the age of the data in this response."""
-    profile: str
+    profile: ProfileName
     """The set of timings for heartbeats, leases and the cluster database."""
     coordinator: str
     """The name of the node that chooses the owners of groups. Empty if there is none."""
@@ -576,7 +581,7 @@ class WhoAmI(Value, frozen=True, kw_only=True):
 
     name: str
     """The caller's name, which the history records as the author of changes."""
-    role: str
+    role: Annotated[str, one_of(*get_args(RoleName))]
     """What the caller may do. Each role includes the lower ones."""
     node: str
     """The name of the responding node."""
@@ -584,7 +589,7 @@ class WhoAmI(Value, frozen=True, kw_only=True):
     """The state of the cluster database that the responding node has. Views of the same revision are identical."""
     outdated: Problem | None = None
     """Why all responses of this node are stale. None if the node can reach the cluster database."""
-    certificate_expires_s: int = 0
+    certificate_expires_s: WholeUnixTime = 0
     """The Unix time at which the caller's certificate expires. 0 if the caller is not a user with a certificate."""
     certificate_renews: bool = False
     """True if the caller may renew this certificate."""
@@ -596,7 +601,7 @@ class WhoAmI(Value, frozen=True, kw_only=True):
     """The certificates of the node CA in PEM format, against which other programs verify the nodes.
 
     Empty if the caller is not a user with a certificate."""
-    time_s: float = 0.0
+    time_s: UnixTime = 0.0
     """The node's clock, as Unix time. A client that chooses the ids of its changes uses this time."""
     lease_over: bool = False
     """True if the node has lost its lease, and has therefore stopped its groups."""

@@ -5,8 +5,14 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from quorate.model.base import Value
+from quorate.model.cluster.fault_domains import FaultDomainKind
 from quorate.schema.objects import Freshness, ReasonView
+
+ForecastStepKind = Literal["place", "move", "hold", "stay", "stop", "start"]
+LossKind = Literal["node", FaultDomainKind, "quorum"]
 
 
 class PredictedStepView(Value, frozen=True, kw_only=True):
@@ -14,7 +20,7 @@ class PredictedStepView(Value, frozen=True, kw_only=True):
 
     group: str
     """The name of the group that the step concerns."""
-    what: str
+    what: ForecastStepKind
     """`place`: the group gets its first owner. `move`: it goes from `source` to `target`. `hold`: it is put on hold.
     `stay`: it keeps its owner. `stop`, `start`: resources stop or start on `target`."""
     source: str = ""
@@ -101,7 +107,7 @@ class FailureImpactView(Value, frozen=True, kw_only=True):
 
     lost: str
     """The name of the lost node or fault domain, or what kind of quorum resource or witness is lost."""
-    kind: str
+    kind: LossKind
     """The kind of the lost object. `quorum` means the quorum resource or the witness."""
     keeps_majority: bool
     """False if the cluster would lose its quorum, and could no longer make decisions."""

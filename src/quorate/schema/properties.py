@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
+from typing import Annotated, Literal, TypeAlias
+
 from quorate.model.base import Value
-from quorate.model.resources.properties import PropertyValue
+from quorate.model.common_properties import PROPERTY_SCHEMAS
+from quorate.model.formats import one_of
+from quorate.model.resources.properties import PropertyKind, PropertyValue
 from quorate.schema.objects import Freshness
+
+ValueSource = Literal["set", "shown", "default", "type", "cluster", "profile", "nodes", "resources"]
+PropertyKindName: TypeAlias = Annotated[str, one_of(*(kind.value for kind in PropertyKind))]
+ObjectKindName: TypeAlias = Annotated[str, one_of(*PROPERTY_SCHEMAS)]
 
 
 class PropertyView(Value, frozen=True, kw_only=True):
@@ -21,13 +29,13 @@ class PropertyView(Value, frozen=True, kw_only=True):
 
     If the object has no value of its own, the effective value comes from elsewhere.
     """
-    source: str
+    source: ValueSource
     """Where the effective value comes from.
 
     `set` means that the value is set on this object. `shown` means that the property is read-only. The other sources
     are `default`, `type`, `cluster`, `profile`, `nodes` and `resources`.
     """
-    kind: str
+    kind: PropertyKindName
     """The JSON type of the value. `strings` is a list."""
     unit: str = ""
     """The unit of a number, such as `ms`. Empty if it has none."""
@@ -48,7 +56,7 @@ class PropertyView(Value, frozen=True, kw_only=True):
 class ObjectProperties(Value, frozen=True, kw_only=True):
     """Lists all properties of one object."""
 
-    kind: str
+    kind: ObjectKindName
     """The kind of the object. `set` is a group set, and `type` is a resource type."""
     name: str
     """The name of the object. Empty if there is no object of this kind: the properties then have their defaults."""
@@ -68,7 +76,7 @@ class PropertyList(Value, frozen=True, kw_only=True):
 class ObjectPropertiesRequest(Value, frozen=True, kw_only=True):
     """The properties that the caller wants to set on one object."""
 
-    kind: str
+    kind: ObjectKindName
     """The kind of the object. `set` is a group set."""
     name: str = ""
     """The name of the object. Empty for the cluster."""

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal, get_args
 
 from quorate.model.base import Value
+from quorate.model.formats import one_of
+from quorate.model.quorum.configuration import QuorumModel, QuorumStorageKind
 from quorate.schema.objects import Freshness
 
 QuorumAfterLoss = Literal["kept", "lost"]
@@ -13,7 +15,7 @@ QuorumAfterLoss = Literal["kept", "lost"]
 class QuorumRequest(Value, frozen=True, kw_only=True):
     """The request to change the quorum settings. None leaves a setting unchanged."""
 
-    model: str | None = None
+    model: Annotated[str, one_of(*get_args(QuorumModel))] | None = None
     """Who votes: the nodes (`node_majority`), the nodes and the quorum resource (`node_and_disk_majority`), only the
     quorum resource (`disk_only`), or two nodes with a `light_witness` as tie-breaker."""
     directory: str | None = None
@@ -39,7 +41,7 @@ class VoterView(Value, frozen=True, kw_only=True):
 
     name: str
     """The name of the node, or a fixed name for the quorum resource or the witness host."""
-    kind: str
+    kind: Literal["node", "storage", "witness"]
     """`storage` is the quorum resource on shared storage. `witness` is a witness host."""
     votes: bool
     """True if it has a vote now."""
@@ -58,12 +60,12 @@ class QuorumView(Value, frozen=True, kw_only=True):
 
     as_of: Freshness
     """The revision and the age of the data in this response."""
-    model: str
+    model: QuorumModel
     """Who votes: the nodes (`node_majority`), the nodes and the quorum resource (`node_and_disk_majority`), only the
     quorum resource (`disk_only`), or two nodes with a `light_witness` as tie-breaker."""
     type: int
     """The model as the number that WSFC uses: 1 node majority, 2 with a witness, 3 with quorum storage."""
-    kind: str = ""
+    kind: QuorumStorageKind = ""
     """The kind of quorum storage. `witness` is a witness host. `share`, `s3` and `azure` keep the record of a light
     witness. Empty if there is none."""
     path: str = ""

@@ -6,6 +6,7 @@ from quorate.model.base import Value
 from quorate.model.problems import Problem
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.properties import PropertyValue
+from quorate.schema.properties import PropertyKindName
 
 
 class RegisterTypeRequest(Value, frozen=True, kw_only=True):
@@ -33,7 +34,7 @@ class TypePropertyView(Value, frozen=True, kw_only=True):
     """The key of the property in `properties` of a resource."""
     description: str = ""
     """What the property means, as a short phrase."""
-    kind: str = "string"
+    kind: PropertyKindName = "string"
     """The JSON type of the value. `strings` is a list."""
     required: bool
     """True if every resource of the type must set the property."""

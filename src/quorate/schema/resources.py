@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
+from quorate.model.formats import Timestamp, TimestampOrEmpty
 from quorate.model.resources.job_runs import RunCause
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.objects import Freshness
@@ -106,7 +107,7 @@ class CheckpointView(Value, frozen=True, kw_only=True):
     """The absolute path of the file or directory on the nodes."""
     secret: bool
     """True if the content is encrypted in the cluster database and in backups."""
-    saved_at: str = ""
+    saved_at: TimestampOrEmpty = ""
     """The time when the checkpoint was last saved, or empty if it was never saved."""
     saved_by: str = ""
     """The name of the node that last saved the checkpoint. Empty if it was never saved."""
@@ -132,13 +133,13 @@ JobRunState = Literal["running", "succeeded", "failed", "interrupted"]
 class JobRunView(Value, frozen=True, kw_only=True):
     """One run of a Scheduled Job."""
 
-    due_at: str
+    due_at: Timestamp
     """When the run was scheduled."""
     cause: RunCause
     """`late`: no node could run the job at its scheduled time. `repeated`: an earlier run was interrupted."""
     node: str
     """The name of the node that ran the job."""
-    began_at: str
+    began_at: Timestamp
     """When the run started."""
     duration_s: float | None = None
     """How long the run took, in seconds. None if it has not finished."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
+from quorate.model.formats import UnixMicroseconds, UnixTime
 
 
 class LogFile(Value, frozen=True, kw_only=True):
@@ -19,7 +20,7 @@ class MachineDescription(Value, frozen=True, kw_only=True):
 
     node: str
     """The name of the described node."""
-    time_s: float
+    time_s: UnixTime
     """The node's Unix time when it responded."""
     facts: dict[str, str]
     """Text such as the list of disks, by file name."""
@@ -52,14 +53,14 @@ class ResourceLogRequest(Value, frozen=True, kw_only=True):
     """The id of the resource."""
     limit: int
     """The largest number of lines. The node returns the newest ones, and has a maximum of its own."""
-    after_us: int = 0
+    after_us: UnixMicroseconds = 0
     """Only lines after this time on the node's clock, as Unix time in microseconds."""
 
 
 class LogLine(Value, frozen=True, kw_only=True):
     """One line that a resource or its systemd unit has written."""
 
-    at_us: int
+    at_us: UnixMicroseconds
     """The time on the node's clock, as Unix time in microseconds."""
     node: str = ""
     """The name of the node that has the line. Empty in the response of a single node."""

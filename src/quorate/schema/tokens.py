@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from quorate.model.base import Value
+from quorate.model.formats import Timestamp, TimestampOrEmpty
 
 DEFAULT_TOKEN_LIFETIME_H: Final = 24
 TokenState = Literal["open", "used", "expired", "outdated", "revoked", "damaged"]
@@ -24,7 +25,7 @@ class NewTokenResponse(Value, frozen=True, kw_only=True):
 
     token: str
     """The text with which one machine can join. Keep it secret."""
-    expires_at: str
+    expires_at: Timestamp
     """When the token expires."""
     id: str
     """The id with which the token is listed and revoked. It is not secret."""
@@ -42,19 +43,19 @@ class TokenView(Value, frozen=True, kw_only=True):
     - *outdated*: nobody can join with the token, because the shared keys were replaced after the token was created.
     - *damaged*: nobody can join with the token, because the record of the token cannot be read.
     """
-    use: str = ""
+    use: Literal["node", "witness", ""] = ""
     """What a machine becomes when it joins with this token. Empty if the record is damaged."""
-    created_at: str = ""
+    created_at: TimestampOrEmpty = ""
     """When the token was created. Empty if the record is damaged."""
     author: str = ""
     """The user who created the token."""
-    expires_at: str = ""
+    expires_at: TimestampOrEmpty = ""
     """When the token expires or expired. Empty if the record is damaged."""
-    used_at: str = ""
+    used_at: TimestampOrEmpty = ""
     """When a machine joined with the token. Empty if none has."""
     node: str = ""
     """The name of the node that joined with the token, or its number if the node was removed."""
-    revoked_at: str = ""
+    revoked_at: TimestampOrEmpty = ""
     """When the token was revoked. Empty if it was not."""
     revoked_by: str = ""
     """The user who revoked the token. Empty if it was not revoked."""

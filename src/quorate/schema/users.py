@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal, get_args
 
 from quorate.model.base import Value
+from quorate.model.formats import Timestamp, TimestampOrEmpty, one_of
 from quorate.model.security.users import DEFAULT_VALIDITY_DAYS, RoleName
 
 
@@ -13,7 +14,7 @@ class UserCertificateRequest(Value, frozen=True, kw_only=True):
 
     name: str
     """The user's name, which the history records as the author of changes."""
-    role: str
+    role: Annotated[str, one_of(*get_args(RoleName))]
     """What the user may do with this certificate. Each role includes the lower ones."""
     certificate_request: str
     """The certificate signing request, in PEM format."""
@@ -41,7 +42,7 @@ class IssuedCertificate(Value, frozen=True, kw_only=True):
     """The name of the cluster that issued the certificate."""
     endpoints: tuple[str, ...]
     """The URLs of the API. The cluster's virtual IP comes first, if it has one."""
-    expires_at: str
+    expires_at: Timestamp
     """When the certificate expires."""
 
 
@@ -54,9 +55,9 @@ class UserView(Value, frozen=True, kw_only=True):
     """What the user may do with this credential."""
     access: Literal["certificate", "password"] = "certificate"
     """The kind of credential. A user can have both kinds."""
-    issued_at: str
+    issued_at: Timestamp
     """When the certificate was issued, or the password was set."""
-    expires_at: str
+    expires_at: TimestampOrEmpty
     """When the certificate expires. Empty for a password, which does not expire."""
     author: str = ""
     """The user who issued the certificate or set the password."""
@@ -74,7 +75,7 @@ class PasswordRequest(Value, frozen=True, kw_only=True):
 
     password: str
     """The new password in plain text. The cluster stores only a hash."""
-    role: str = ""
+    role: Annotated[str, one_of("", *get_args(RoleName))] = ""
     """What the user may do in the console. If empty, the user keeps the current role."""
 
 
@@ -125,9 +126,9 @@ class SessionView(Value, frozen=True, kw_only=True):
     """What the user may do in this session."""
     source: str
     """The address of the browser that signed in."""
-    began_at: str
+    began_at: Timestamp
     """When the user signed in."""
-    ends_at: str
+    ends_at: Timestamp
     """When the session expires, unless it is extended."""
 
 

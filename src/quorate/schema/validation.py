@@ -6,8 +6,10 @@ import enum
 from typing import Literal
 
 from quorate.model.base import Value
+from quorate.model.formats import Timestamp, UnixTime
 from quorate.model.problems import Problem
 
+ValidationArea = Literal["software", "clocks", "names", "networks", "storage", "quorum", "configuration"]
 CheckResult = Literal["passed", "warning", "failed", "not_run", "not_applicable"]
 
 
@@ -77,7 +79,7 @@ class MachineInventory(Value, frozen=True, kw_only=True):
     """The addresses to which the machine resolves its own host name."""
     clock_synchronised: bool = True
     """False if the machine reports that NTP does not synchronize its clock."""
-    wall_time_s: float = 0.0
+    wall_time_s: UnixTime = 0.0
     """The Unix time at which the machine sent this report."""
     sync_ms: float = -1.0
     """The mean fsync latency of a small write on the cluster database's disk, in ms. -1: not measured."""
@@ -120,8 +122,8 @@ class NetworkMeasurement(Value, frozen=True, kw_only=True):
 class ValidationCheck(Value, frozen=True, kw_only=True):
     """The result of validating one area, such as clocks or networks."""
 
-    area: str
-    """What was checked: software, clocks, names, networks, storage, quorum or configuration."""
+    area: ValidationArea
+    """What was checked. `configuration` lists the current problems of a running cluster."""
     result: CheckResult
     """The verdict for this area. `not_run` also makes the validation unsuccessful."""
     found: str
@@ -146,7 +148,7 @@ class ValidatedMachine(Value, frozen=True, kw_only=True):
 class ValidationReport(Value, frozen=True, kw_only=True):
     """The result of `quorate validate`."""
 
-    at: str
+    at: Timestamp
     """The time of the report, in UTC."""
     cluster: str = ""
     """The name of the cluster. Empty if the machines do not belong to a cluster yet."""

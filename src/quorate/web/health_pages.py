@@ -98,8 +98,9 @@ class HealthPages:
                 problems = await test
             except RequestFailed as refused:
                 problems = refused.problems
-            outcome = "failed" if problems else "done"
-            return ChangeResponse(id="", name=what, changed=False, outcome=outcome, problems=problems)
+            return ChangeResponse(
+                id="", name=what, changed=False, outcome="failed" if problems else "done", problems=problems
+            )
 
         running = start_task(run(), "test")
         self._results.follow(session, OperationResult(what, "pending", failure="this has failed"), running)

@@ -89,7 +89,7 @@ class _BatchedCall(ApiCall[Any]):
         """Add the command to the batch instead of committing it, and return a placeholder response."""
         del steady
         self.parts.append(_BatchItem(command, until, str(UUID(bytes=self.context.entropy(16), version=4))))
-        return ChangeResponse(id="", name="", changed=False, outcome="noted")
+        return ChangeResponse(id="", name="", changed=False, outcome="accepted")
 
 
 def batch_handler(routes: Iterable[BatchableRoute]) -> Callable[[ApiCall[BatchRequest]], Awaitable[ChangeResponse]]:

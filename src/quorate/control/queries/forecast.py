@@ -25,7 +25,14 @@ from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QUOR
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import Reason
 from quorate.schema.objects import Freshness, ReasonView
-from quorate.schema.previews import FailureImpactView, Forecast, PredictedStepView, Preview, UnavailableGroupView
+from quorate.schema.previews import (
+    FailureImpactView,
+    Forecast,
+    LossKind,
+    PredictedStepView,
+    Preview,
+    UnavailableGroupView,
+)
 
 
 def preview_change(context: ReadContext, changed_view: ClusterView, of: str, *, has_changes: bool = True) -> Preview:
@@ -144,7 +151,7 @@ def forecast_failures(context: ReadContext) -> Forecast:
     return Forecast(as_of=seen, losses=tuple(losses))
 
 
-def _losses(view: ClusterView) -> Iterator[tuple[str, str, frozenset[int]]]:
+def _losses(view: ClusterView) -> Iterator[tuple[LossKind, str, frozenset[int]]]:
     for node in sorted(view.authority.up().keys() & view.nodes.keys()):
         yield "node", node_name(view, node), frozenset({node})
     sites = nodes_by_site(view)
@@ -162,7 +169,7 @@ def _losses(view: ClusterView) -> Iterator[tuple[str, str, frozenset[int]]]:
         yield "quorum", _quorum_name(view), frozenset({QUORUM_RESOURCE_VOTER_ID})
 
 
-def _loss_view(view: ClusterView, seen: Freshness, kind: str, name: str, loss: LossForecast) -> FailureImpactView:
+def _loss_view(view: ClusterView, seen: Freshness, kind: LossKind, name: str, loss: LossForecast) -> FailureImpactView:
     shown = _preview_with_names(view, view, loss.prediction, seen, name, reason_data=False)
     moved = replace(loss.prediction, steps=loss.moved)
     return FailureImpactView(

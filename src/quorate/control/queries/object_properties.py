@@ -9,9 +9,9 @@ from __future__ import annotations
 from quorate.model.base import Value
 from quorate.model.common_properties import PROPERTY_SCHEMAS, to_property_values
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue
-from quorate.schema.properties import ObjectProperties, PropertyView
+from quorate.schema.properties import ObjectProperties, PropertyView, ValueSource
 
-EffectiveValues = dict[str, tuple[PropertyValue, str]]
+EffectiveValues = dict[str, tuple[PropertyValue, ValueSource]]
 """Property values that an object inherits, as (value, source) by property name. The source is e.g. "cluster"."""
 
 
@@ -30,13 +30,15 @@ def object_properties(
     values = (to_property_values(record, in_record) if record is not None else defaults) | computed
     for definition in defined.settable:
         value = values[definition.name]
-        plain = (value, "default" if value == definition.default else "set")
-        made.append(_view(definition, value, *inherited.get(definition.name, plain)))
+        source: ValueSource = "default" if value == definition.default else "set"
+        made.append(_view(definition, value, *inherited.get(definition.name, (value, source))))
     made += [_view(d, computed.get(d.name), computed.get(d.name), "shown") for d in defined.read_only]
     return ObjectProperties(kind=kind, name=name, properties=tuple(made))
 
 
-def _view(definition: PropertyDefinition, value: PropertyValue, effective: PropertyValue, source: str) -> PropertyView:
+def _view(
+    definition: PropertyDefinition, value: PropertyValue, effective: PropertyValue, source: ValueSource
+) -> PropertyView:
     return PropertyView(
         name=definition.name,
         alias=definition.reference_alias,

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 from quorate.core.fencing.available_proof import can_fence_automatically
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.forecast.replicas import groups_losing_required_replicas
-from quorate.core.forecast.simulate import ForecastBaseline, ForecastStep, ForecastStepKind, Prediction, predict
+from quorate.core.forecast.simulate import ForecastBaseline, ForecastStep, Prediction, predict
 from quorate.core.quorum.quorum_health import can_renew_without_store, failure_tolerance_without, keeps_quorum_without
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
@@ -22,6 +22,7 @@ from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, StopProof
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
+from quorate.schema.previews import ForecastStepKind
 
 
 class LossForecast(LocalValue):

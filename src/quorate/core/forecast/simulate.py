@@ -10,7 +10,7 @@ No time passes in a prediction. So a group that waits for a time window, a delay
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final, Literal
+from typing import Final
 
 from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.failover.batch import decide_batch, intent_after_decision
@@ -31,8 +31,7 @@ from quorate.model.base import replace as altered
 from quorate.model.cluster.membership import MemberRecord, StopProof
 from quorate.model.records import StorePosition, WatchEvent
 from quorate.model.resources.workload import Assignment, Reason, is_in_desired_state, should_be_online
-
-ForecastStepKind = Literal["place", "move", "hold", "stay", "stop", "start"]
+from quorate.schema.previews import ForecastStepKind
 
 MAX_SIMULATION_ROUNDS: Final = 400
 """The maximum number of batches of decisions. A prediction that needs more would probably never converge."""

@@ -13,6 +13,7 @@ from quorate.schema.validation import (
     MachineInventory,
     NetworkMeasurement,
     ReservationTestResult,
+    ValidationArea,
     ValidationCheck,
 )
 
@@ -58,7 +59,7 @@ class Measurements(LocalValue):
 CheckFunction: TypeAlias = Callable[[Measurements], ValidationCheck]
 
 
-def build_check_result(area: str, found: str, problems: Sequence[Problem] = ()) -> ValidationCheck:
+def build_check_result(area: ValidationArea, found: str, problems: Sequence[Problem] = ()) -> ValidationCheck:
     """Build the result of a validation check: failed, warning or passed, depending on `problems`."""
     result: CheckResult = "failed" if has_errors(problems) else "warning" if problems else "passed"
     return ValidationCheck(area=area, result=result, found=found, problems=tuple(problems))

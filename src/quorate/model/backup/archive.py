@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.base import Value, field
+from quorate.model.formats import Timestamp, TimestampOrEmpty, UnixTime
 
 BACKUP_FORMAT_VERSION: Final = 1
 """Version of the archive format. It is incremented if an older release would misread an archive."""
@@ -39,7 +40,7 @@ class BackupManifest(Value, frozen=True, kw_only=True):
     """The generation of the cluster database, which increases when it is restored or created again."""
     revision: int
     """The revision of the cluster database that the backup is a snapshot of."""
-    at: str
+    at: Timestamp
     """The wall time of the backup: UTC in RFC 3339."""
     node: str
     """The name of the node that made the backup."""
@@ -81,11 +82,11 @@ class BackupEntry(Value, frozen=True, kw_only=True):
 class BackupStatus(Value, frozen=True, kw_only=True):
     """The state of scheduled backups: the last successful backup, and the failures since then."""
 
-    tried_at_s: float = 0.0
+    tried_at_s: UnixTime = 0.0
     """The Unix time of the last attempt, successful or not."""
-    at_s: float = 0.0
+    at_s: UnixTime = 0.0
     """The Unix time of the last successful backup. 0 if there is none."""
-    at: str = ""
+    at: TimestampOrEmpty = ""
     """When the last successful backup was made. Empty if there is none."""
     node: str = ""
     """The name of the node that wrote the backup to its disk or share."""
@@ -99,7 +100,7 @@ class BackupStatus(Value, frozen=True, kw_only=True):
     """The number of failed attempts since the last backup."""
     problem: str = ""
     """Why the last attempt failed. Empty if it succeeded."""
-    problem_at: str = ""
+    problem_at: TimestampOrEmpty = ""
     """When the last attempt failed. Empty if it succeeded."""
     problem_node: str = ""
     """The name of the node on which the last attempt failed. Empty if it succeeded."""

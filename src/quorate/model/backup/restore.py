@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
+from quorate.model.formats import Timestamp
 from quorate.model.problems import Problem
 
 
@@ -59,7 +60,7 @@ class RestoreResult(Value, frozen=True, kw_only=True):
     """The name of the cluster from which the backup was made."""
     revision: int
     """The revision of the cluster database at which the backup was taken."""
-    at: str
+    at: Timestamp
     """The time at which the backup was made."""
     preview: bool
     """True if nothing was changed, because the request was a dry run."""

@@ -10,6 +10,7 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.formats import TimestampOrEmpty, UnixTime
 from quorate.model.security.shared_keys import NodeKeys
 
 JOIN_TOO_SOON_ERROR_CODE: Final = "add_evict_delay"
@@ -45,7 +46,7 @@ class EnrolmentRequest(Value, frozen=True, kw_only=True):
     """The TCP port on which the node's etcd member serves clients."""
     peer_port: int = 7403
     """The TCP port on which the node's etcd member talks to the other members."""
-    time_s: float = 0.0
+    time_s: UnixTime = 0.0
     """The wall time of the machine, in seconds since 1970. 0.0 means that its clock is not checked."""
 
 
@@ -99,7 +100,7 @@ class TokenRecord(Value, frozen=True, kw_only=True):
 class AuditRecord(Value, frozen=True, kw_only=True):
     """The audit log entry of one change: who made it, when and why. It is committed with the change."""
 
-    at: str
+    at: TimestampOrEmpty
     """When the change was made. Empty if the record is damaged."""
     author: str
     """Who made the change."""

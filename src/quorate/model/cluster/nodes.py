@@ -5,11 +5,12 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal, get_args
 
 from quorate.model.base import Value, field
 from quorate.model.cluster.drills import ScheduledDrillKind
 from quorate.model.cluster.topology import NetworkRole
+from quorate.model.formats import Timestamp, TimestampOrEmpty, UnixTime, one_of
 from quorate.model.resources.maintenance import Maintenance
 
 
@@ -86,9 +87,9 @@ class EvictedNode(Value, frozen=True, kw_only=True):
     """The number that the node had. It is never used again."""
     name: str
     """The name that the node had. A new node may take it."""
-    at: str
+    at: Timestamp
     """When the node was removed."""
-    at_s: float
+    at_s: UnixTime
     """The Unix time of the eviction. Used for the join delay after an eviction (behaviours 02 §5.1), never for
     leases."""
     author: str = ""
@@ -152,7 +153,7 @@ class DestroyClusterRequest(Value, frozen=True, kw_only=True):
     """Who requested the destruction."""
     reason: str = ""
     """The reason that `author` gave. Empty if there is none."""
-    at: str = ""
+    at: TimestampOrEmpty = ""
     """When the destruction was requested."""
 
 
@@ -161,7 +162,7 @@ ProfileName = Literal["default", "fast", "wide"]
 
 
 class ClusterSpec(Value, frozen=True, kw_only=True):
-    """The cluster-wide configuration. `common_properties.cluster` describes the settable properties."""
+    """The cluster-wide configuration (the settable properties are described in `common_properties.cluster`)."""
 
     name: str
     """The name that administrators gave the cluster."""
@@ -169,7 +170,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     """The id that the cluster got when it was created. A rename does not change it."""
     description: str = ""
     profile: ProfileName = "default"
-    settled_profile: str = ""
+    settled_profile: Annotated[str, one_of("", *get_args(ProfileName))] = ""
     """The previous `profile`, until all etcd members have adopted the new one. Then both are equal
     (`core.timings.member_timings`)."""
     lease_ms: int = 0
@@ -210,7 +211,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     time_zone: str = ""
     expulsion_limit: int = 10
     expulsion_period_s: int = 600
-    failover_resumed_at_s: float = 0.0
+    failover_resumed_at_s: UnixTime = 0.0
     """The wall time at which an operator resumed failover. Nodes that were declared down before this time do not count
     for `expulsion_limit`."""
     history_keep_days: int = 365

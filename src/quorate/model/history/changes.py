@@ -11,6 +11,7 @@ from typing import Any, Final, Literal
 
 from quorate.model.backup.compression import decompress
 from quorate.model.base import Value, decode, encode
+from quorate.model.formats import TimestampOrEmpty
 from quorate.model.monitoring.incident import IncidentOutcome
 
 COMPRESSION_THRESHOLD_BYTES: Final = 16 << 10
@@ -118,7 +119,7 @@ class PastChangeView(Value, frozen=True, kw_only=True):
     """The ULID of the change, with which it can be shown or reverted."""
     revision: int
     """The revision of the cluster database that the change created."""
-    at: str
+    at: TimestampOrEmpty
     """When the change was made. Empty if the record is damaged."""
     author: str
     """Who made the change."""

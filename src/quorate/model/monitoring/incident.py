@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value, field
+from quorate.model.formats import Timestamp
 
 IncidentCause = Literal["node_lost", "resource_failed", "suspension"]
 IncidentOutcome = Literal["online", "on_hold", "failed", "offline", "next_owner_failed", "not_finished"]
@@ -67,7 +68,7 @@ class IncidentEntry(Value, frozen=True, kw_only=True):
 class IncidentNote(Value, frozen=True, kw_only=True):
     """An operator's note on an incident."""
 
-    at: str
+    at: Timestamp
     """The time when the note was written, in UTC."""
     author: str
     """The user who wrote the note."""

@@ -5,7 +5,11 @@
 
 from __future__ import annotations
 
+from typing import Annotated, get_args
+
 from quorate.model.base import Value, field
+from quorate.model.cluster.nodes import ProfileName
+from quorate.model.formats import UnixTime, one_of
 from quorate.model.quorum.etcd_versions import EtcdVersions
 from quorate.model.security.shared_keys import KeyRotationProgress
 
@@ -27,7 +31,7 @@ class WitnessJoinRequest(Value, frozen=True, kw_only=True):
     """The release of the machine's Quorate: a number that increases when records or messages change."""
     etcd: str = ""
     """The version of the machine's etcd; empty if it has none."""
-    time_s: float = 0.0
+    time_s: UnixTime = 0.0
     """The wall time of the machine, in seconds since 1970. 0.0 means that its clock is not checked."""
 
 
@@ -57,7 +61,7 @@ class WitnessJoinResponse(Value, frozen=True, kw_only=True):
     """The id of the cluster that the witness host has joined."""
     cluster_name: str
     """The name of that cluster."""
-    profile: str
+    profile: Annotated[str, one_of(*get_args(ProfileName))]
     """The name of the set of timings that the witness host's etcd member must use."""
     nodes: tuple[WitnessPeerNode, ...]
     """The nodes that may connect to the witness host."""

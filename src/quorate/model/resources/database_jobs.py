@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import shlex
-from typing import Final, Literal
+from typing import Annotated, Final, Literal
 
 from quorate.model.base import Value, field
+from quorate.model.formats import UnixTime, one_of
 
 POSTGRESQL_TYPE: Final = "postgresql"
 """The name of the PostgreSQL resource type, which supports database jobs and adopting existing data."""
@@ -20,7 +21,7 @@ BACKUP_WRITE_PERMISSION_KEY: Final = "postgresql-backups"
 class RestoreTarget(Value, frozen=True, kw_only=True):
     """The recovery target of a restore. Without a time or a name, recovery runs to the end of the archive."""
 
-    time_s: float = 0.0
+    time_s: UnixTime = 0.0
     """The wall time after which no commit is restored, in seconds."""
     name: str = ""
     """A name that `pg_create_restore_point` has written."""
@@ -71,9 +72,9 @@ class DatabaseBackup(Value, frozen=True, kw_only=True):
 
     name: str
     """The label of the backup in the repository, with which a restore can select it."""
-    kind: str
-    """`full`, `differential` or `incremental`."""
-    ended_s: float
+    kind: Annotated[str, one_of("full", "differential", "incremental")]
+    """A `full` backup has all files. The other kinds have only what has changed since an earlier backup."""
+    ended_s: UnixTime
     """The earliest wall time to which this backup can be restored, in seconds."""
     version: str
     """The major version of PostgreSQL that the data belongs to."""
@@ -92,9 +93,9 @@ class ReusableDataDirectory(Value, frozen=True, kw_only=True):
     """The major version of PostgreSQL that the data belongs to."""
     backup: str = ""
     """The backup from which the directory was restored."""
-    last_commit_s: float = 0.0
+    last_commit_s: UnixTime = 0.0
     """The wall time of the newest commit of a restore to the end of the archive. Otherwise 0."""
-    next_commit_s: float = 0.0
+    next_commit_s: UnixTime = 0.0
     """The wall time of the first commit that a restore to a time has left out. Otherwise 0."""
 
 
@@ -109,7 +110,7 @@ class DatabaseJobStatus(Value, frozen=True, kw_only=True):
     """The result of `list`, `backup`, `take`, `plan` and `verify`, the oldest first."""
     found: ReusableDataDirectory | None = None
     """The result of `restore` and `inspect`."""
-    archived_s: float = 0.0
+    archived_s: UnixTime = 0.0
     """The wall time up to which `archive` or `verify` has all commits. For `plan`: when WAL was last archived."""
     reached: int = 0
     """The WAL position (LSN) up to which `archive` has archived. 0 if no primary writes to the repository."""

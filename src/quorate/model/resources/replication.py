@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from quorate.model.base import Value, field
+from quorate.model.formats import UnixTime
 from quorate.model.text.amounts import format_size
 
 ReplicationPosition = tuple[int, ...]
@@ -132,9 +133,9 @@ class Lag(Value, frozen=True, kw_only=True):
 class BackupTimes(Value, frozen=True, kw_only=True):
     """When a database was last backed up and verified, as Unix times. 0 means never."""
 
-    backup_s: float = 0.0
+    backup_s: UnixTime = 0.0
     """When the newest backup finished."""
-    verified_s: float = 0.0
+    verified_s: UnixTime = 0.0
     """The moment to which the last successful verification has restored the database."""
 
 
