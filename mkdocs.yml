@@ -6,6 +6,7 @@ theme:
   name: readthedocs
   highlightjs: false # it would be loaded from another site
 hooks:
+  - packaging/manual_openapi.py # renders the OpenAPI document
   - packaging/manual_search.py # keeps the pages for contributors out of the search
 validation:
   omitted_files: warn
@@ -81,6 +82,7 @@ nav:
   - APIs and custom resource types:
       - howto/use-the-cluster-from-a-program.md
       - howto/python-client.md
+      - howto/generate-a-client.md
       - howto/write-a-resource-type.md
       - howto/write-a-replicated-type.md
   - Reference:
@@ -97,6 +99,7 @@ nav:
       - reference/paths.md
       - reference/processes-and-places.md
       - reference/rest.md
+      - reference/rest-routes.md
       - reference/exit-statuses.md
       - reference/compatibility.md
       - reference/type-reference.md

@@ -23,6 +23,7 @@ GUIDE_BOOST: Final = 8
 BACKGROUND: Final = {
     "explanation/threats/": "Threat model",
     "explanation/weaknesses/": "Known limitations",
+    "reference/rest-routes/": "REST reference",
     "reference/type-reference/": "SDK reference",
 }
 """Long pages that touch every subject, with the title under which the search shows their sections."""

@@ -10,7 +10,7 @@ CALLERS: Final = {
     "tests/lab/tools/test_scripts.py": (
         *("scripts/conformance", "scripts/messages", "scripts/properties", "scripts/type-reference"),
         *("scripts/promise-names", "scripts/simulate", "scripts/console-picture", "scripts/failover-picture"),
-        "scripts/command-reference",
+        *("scripts/command-reference", "scripts/openapi"),
     ),
     "tests/packaging/test_first_build.py": ("scripts/on-debian", "packaging/build", "packaging/python"),
     "tests/demo/test_demo.py": ("scripts/restricted",),
@@ -22,6 +22,7 @@ CALLERS: Final = {
 }
 """The scripts, by the test that runs them, or by the program that runs them for a test."""
 PAGES_WITH_PROGRAMS: Final = {
+    "generate-a-client.md": "tests/api/test_generated_client.py",
     "python-client.md": "tests/client/test_howto_page.py",
     "use-the-cluster-from-a-program.md": "tests/lab/test_programs_in_the_cluster.py",
     "write-a-resource-type.md": "tests/lab/test_type_check.py",

@@ -45,6 +45,12 @@ def test_search_finds_messages_by_their_codes_only(search_index: dict[str, str])
     assert {word for word in words if "_" not in word} == {"messages"}
 
 
+@pytest.mark.slow
+def test_manual_has_the_routes_and_fields_of_the_openapi_document(search_index: dict[str, str]) -> None:
+    assert "Operation move_group" in search_index["reference/rest-routes/#post-v1groupsnamemove"]
+    assert "The name of the target node." in search_index["reference/rest-routes/#moverequest"]
+
+
 def test_first_page_of_the_manual_names_the_pages_of_its_contents() -> None:
     assert re.findall(r"^- .*\((\S+)\)$", (ROOT / "docs/index.md").read_text(), re.MULTILINE) == pages_in(NAV)
 

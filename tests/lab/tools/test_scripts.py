@@ -20,6 +20,7 @@ pytestmark = [pytest.mark.soak, pytest.mark.timeout(900)]
         "scripts/properties",
         "scripts/type-reference",
         "scripts/command-reference",
+        "scripts/openapi",
     ],
 )
 def test_script_finds_that_its_page_is_current(script: str) -> None:

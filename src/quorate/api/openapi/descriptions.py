@@ -21,7 +21,10 @@ comes when the change has taken effect. With `preview`, nothing is changed, and 
 A request that is not executed gets a list of all problems. Unknown fields and parameters are problems, too.
 
 Read requests with the header `Accept: text/plain` get the text that the command line prints, if the view
-has such a form. Otherwise, the status is 406."""
+has such a form. Otherwise, the status is 406.
+
+Times are in UTC. The format `unixtime` means seconds since 1970, and `unixtime-microseconds` means microseconds.
+New versions add fields, and values of enums."""
 
 
 class Tag(NamedTuple):
@@ -85,6 +88,7 @@ ERROR_RESPONSES: Final[Mapping[int, ErrorResponse]] = {
     ),
     413: ErrorResponse("TooLarge", "The body of the request is too large. Nothing was changed.", if_changes=True),
     422: ErrorResponse("WrongRequest", "The request is invalid. Nothing was changed."),
+    429: ErrorResponse("TooManyRequests", "The caller has too many requests on this node. Nothing was changed."),
     500: ErrorResponse("Fault", "Internal error. The result of the request is not known."),
     503: ErrorResponse("Unavailable", "The node cannot execute the request now. Nothing was changed."),
     504: ErrorResponse("ResultUnknown", "The response was lost. The result of the request is not known."),
