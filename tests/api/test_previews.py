@@ -30,7 +30,7 @@ from quorate.output.forecast import forecast_page, preview_page
 from quorate.schema.changes import PropertyChange
 from quorate.schema.groups import NewGroup
 from quorate.schema.nodes import DrainRequest
-from quorate.schema.previews import Preview
+from quorate.schema.previews import ForecastStepKind, Preview
 
 
 @pytest.fixture
@@ -164,7 +164,13 @@ async def test_forecast_names_the_new_owner_or_the_unserved_groups_of_each_lost_
     assert table is not None
     assert [row[4] for row in table.rows] == ["web to node2", "-", "-"]
     web = told.losses[0].moves[0]
-    for what, words in (("hold", "on hold on"), ("stop", "offline on"), ("start", "online on"), ("stay", "stays on")):
+    steps: dict[ForecastStepKind, str] = {
+        "hold": "on hold on",
+        "stop": "offline on",
+        "start": "online on",
+        "stay": "stays on",
+    }
+    for what, words in steps.items():
         loss = replace(told.losses[0], moves=(replace(web, what=what),))
         shown = forecast_page(replace(told, losses=(loss,))).sections[0].table
         assert shown is not None

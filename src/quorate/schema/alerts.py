@@ -92,7 +92,7 @@ class AlertReceiverView(Value, frozen=True, kw_only=True):
     secrets_missing: tuple[str, ...] = ()
     """The names of secrets whose values are missing after a restore. An administrator must set them again."""
     alive_every_s: int = 0
-    """If not 0, the receiver is an external monitor. It gets a heartbeat at this interval, and no alerts."""
+    """If not 0, the receiver is an external monitor. It gets a heartbeat at this interval in seconds, and no alerts."""
 
 
 class AlertReceiverList(Value, frozen=True, kw_only=True):

@@ -120,10 +120,7 @@ class NodeView(Value, frozen=True, kw_only=True):
 
 
 class ReasonView(Value, frozen=True, kw_only=True):
-    """A reason in machine-readable form: a message code and its parameters.
-
-    `docs/reference/messages.md` lists the codes and their message templates.
-    """
+    """A reason in machine-readable form. The manual's page of messages lists the codes and their templates."""
 
     code: str
     """The stable identifier of the reason, which selects the template of `text`."""
@@ -485,14 +482,10 @@ class ClusterStatus(Value, frozen=True, kw_only=True):
     epoch: int
     """A number that increases with each new coordinator."""
     takeover_bound_s: float
-    """The maximum time from the loss of a node until its groups may start elsewhere (design §4).
-
-    Commits to the cluster database and the start of the resources take additional time."""
+    """The maximum seconds from the loss of a node until its groups may start elsewhere (design §4). Commits to the
+    cluster database and the start of the resources take additional time."""
     heartbeat_ms: int
-    """The time between two heartbeats within a subnet.
-
-    `heartbeat_intervals` contains the intervals for the other distances.
-    """
+    """The milliseconds between two heartbeats within a subnet. `heartbeat_intervals` has the other distances."""
     suspicion_ms: int
     """The milliseconds without a heartbeat after which a node in the same subnet is suspected."""
     heartbeat_intervals: tuple[HeartbeatIntervalsView, ...]

@@ -36,7 +36,7 @@ class PredictedStepView(Value, frozen=True, kw_only=True):
     anyway: bool = False
     """True if this step would also happen without the previewed change."""
     downtime_ms: int = 0
-    """The estimated downtime of the group because of this step, or 0 if unknown.
+    """The estimated downtime of the group because of this step in milliseconds, or 0 if unknown.
 
     This is the time that its resources took to stop and to start last time. Only a step that moves a group, or that
     starts stopped resources again, has it."""

@@ -9,7 +9,7 @@ from quorate.model.base import Value
 from quorate.model.formats import Timestamp, UnixTime
 from quorate.model.problems import Problem
 
-ValidationArea = Literal["software", "clocks", "names", "networks", "storage", "quorum", "configuration"]
+ValidationArea = Literal["machines", "software", "clocks", "names", "networks", "storage", "quorum", "configuration"]
 CheckResult = Literal["passed", "warning", "failed", "not_run", "not_applicable"]
 
 
@@ -114,7 +114,7 @@ class NetworkMeasurement(Value, frozen=True, kw_only=True):
     round_trip_us: int = -1
     """The median round-trip time, in µs. -1: no reply arrived."""
     shortest_us: int = -1
-    """The shortest round-trip time. It reflects the distance even if a machine is busy. -1: not measured."""
+    """The shortest round-trip time, in µs. It reflects the distance even if a machine is busy. -1: not measured."""
     blocked_ports: tuple[str, ...] = ()
     """The ports of the receiver that packets of the sender do not reach, such as 7400/tcp."""
 
@@ -123,7 +123,8 @@ class ValidationCheck(Value, frozen=True, kw_only=True):
     """The result of validating one area, such as clocks or networks."""
 
     area: ValidationArea
-    """What was checked. `configuration` lists the current problems of a running cluster."""
+    """What was checked. `machines`: whether all respond and may join. `configuration`: the problems of a running
+    cluster."""
     result: CheckResult
     """The verdict for this area. `not_run` also makes the validation unsuccessful."""
     found: str

@@ -109,7 +109,7 @@ class MovedGroupView(Value, frozen=True, kw_only=True):
     why: str = ""
     """The reason why the group is not online."""
     duration_ms: int = 0
-    """Time from the stop order until the group was online again, or reached another final state."""
+    """The milliseconds from the stop order until the group was online again, or reached another final state."""
 
 
 class PastChangeView(Value, frozen=True, kw_only=True):

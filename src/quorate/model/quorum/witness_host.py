@@ -5,10 +5,9 @@
 
 from __future__ import annotations
 
-from typing import Annotated, get_args
+from typing import Annotated
 
 from quorate.model.base import Value, field
-from quorate.model.cluster.nodes import ProfileName
 from quorate.model.formats import UnixTime, one_of
 from quorate.model.quorum.etcd_versions import EtcdVersions
 from quorate.model.security.shared_keys import KeyRotationProgress
@@ -61,7 +60,7 @@ class WitnessJoinResponse(Value, frozen=True, kw_only=True):
     """The id of the cluster that the witness host has joined."""
     cluster_name: str
     """The name of that cluster."""
-    profile: Annotated[str, one_of(*get_args(ProfileName))]
+    profile: Annotated[str, one_of("default", "fast", "wide")]
     """The name of the set of timings that the witness host's etcd member must use."""
     nodes: tuple[WitnessPeerNode, ...]
     """The nodes that may connect to the witness host."""

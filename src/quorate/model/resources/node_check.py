@@ -65,7 +65,7 @@ class PreflightRequest(Value, frozen=True, kw_only=True):
     stored_properties: Mapping[str, PropertyValue] = field(default_factory=dict, name="properties")
     """All properties with their defaults, except secret ones."""
     is_patient: bool = False
-    """True if a change depends on the result, so that a busy node may take `LONG_PREFLIGHT_TIMEOUT_S`."""
+    """True if a change depends on the result, so that a busy node may take longer to respond."""
 
     def __post_init__(self) -> None:
         set_frozen_field(self, "stored_properties", with_stored_names(self.type, self.stored_properties))

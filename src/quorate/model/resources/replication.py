@@ -117,7 +117,7 @@ class Lag(Value, frozen=True, kw_only=True):
     size_bytes: int = 0
     """The size of the changes that the replica has not applied yet."""
     age_s: int = 0
-    """The age of the oldest of these changes, by the clock of the primary."""
+    """The age of the oldest of these changes in seconds, by the clock of the primary."""
 
     @property
     def is_large(self) -> bool:
@@ -134,9 +134,9 @@ class BackupTimes(Value, frozen=True, kw_only=True):
     """When a database was last backed up and verified, as Unix times. 0 means never."""
 
     backup_s: UnixTime = 0.0
-    """When the newest backup finished."""
+    """The Unix time at which the newest backup finished. 0 means never."""
     verified_s: UnixTime = 0.0
-    """The moment to which the last successful verification has restored the database."""
+    """The Unix time to which the last successful verification has restored the database. 0 means never."""
 
 
 class ReplicaDetails(Value, frozen=True, kw_only=True):
