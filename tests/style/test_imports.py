@@ -28,6 +28,7 @@ HOMES = {
     "markupsafe": ["web.drawing"],
     "msgspec": [
         "model.base",
+        "model.formats",
         "wire.*",
         "adapters.etcd.*",
         "sdk.*",
