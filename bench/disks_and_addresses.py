@@ -22,6 +22,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+import client_programs
 from figures import exit_status, report, report_runs, sized
 from quorate.adapters import file_systems
 from quorate.lab import backends, failover_phases
@@ -50,20 +51,6 @@ for number in itertools.count():
         os.fsync(opened)
     if number == 200:
         print("writes", flush=True)
-"""
-
-MAKE = """
-import sys
-from quorate.client import open_cluster
-from quorate.schema.groups import NewGroup
-from quorate.schema.resources import NewResource
-with open_cluster() as cluster:
-    cluster.change("POST", "groups", body=NewGroup(name="many"))
-    for number in range(int(sys.argv[1])):
-        address = f"10.77.{100 + number // 250}.{1 + number % 250}"
-        properties = {"address": address, "prefix_length": 32, "network": "net-client"}
-        made = NewResource(name=f"a{number:03}", group="many", type="ip_address", properties=properties)
-        cluster.change("POST", "resources", body=made)
 """
 
 
@@ -159,7 +146,11 @@ def addresses_s(count: int) -> float:
         scenario.allow_repeated_failures()
         lab = scenario.lab
         done = backends.run(
-            lab.backend, lab.machine(1), (sys.executable, "-c", MAKE, str(count)), timeout_s=TIMEOUT_S, capture=True
+            lab.backend,
+            lab.machine(1),
+            client_programs.argv(client_programs.create_addresses, count),
+            timeout_s=TIMEOUT_S,
+            capture=True,
         )
         assert done.returncode == 0, done.stderr
         began_s = boot_time_s()

@@ -13,8 +13,10 @@ from __future__ import annotations
 import argparse
 import sys
 import time
+from collections.abc import Callable
 from statistics import median
 
+import client_programs
 from figures import exit_status, report, sized
 from quorate.lab import backends, failover_phases
 from quorate.lab.cluster import Lab, destroy_lab
@@ -27,38 +29,6 @@ LAB = "bench"
 NODES = 3
 STARTED_S, TAKEN_OVER_S, ASSIGNED_MS = 8.0, 3.0, 1000.0
 TIMEOUT_S = 240.0
-
-SEND = """
-import sys
-from quorate.client import open_cluster
-from quorate.schema.changes import ChangeRequest, BatchRequest
-
-def send(changes):
-    with open_cluster() as cluster:
-        for first in range(0, len(changes), 100):
-            cluster.change("POST", "changes", body=BatchRequest(changes=tuple(changes[first : first + 100])))
-
-names = [str(number) for number in range(int(sys.argv[1]))]
-"""
-"""A program that sends many changes, as many as possible in each request, as the web console does."""
-
-CREATE = f"""{SEND}
-changes = []
-for name in names:
-    group = dict(name="g" + name, preferred_owners=[f"node{{1 + int(name) % nodes}}"])
-    program = dict(command_line="/bin/sleep 86400", user="root")
-    resource = dict(name="r" + name, group="g" + name, type="generic_application", properties=program)
-    changes += [ChangeRequest(path="/v1/groups", body=group), ChangeRequest(path="/v1/resources", body=resource)]
-send(changes)
-"""
-
-START = f"""{SEND}
-send([ChangeRequest(path=f"/v1/groups/g{{name}}/start") for name in names])
-"""
-
-MOVE_BACK = f"""{SEND}
-send([ChangeRequest(path=f"/v1/groups/g{{name}}/move", body=dict(to="node2")) for name in names[1::{NODES}]])
-"""
 
 
 def main() -> None:
@@ -102,7 +72,7 @@ def measure(scenario: Scenario, groups: int, profile: str, runs: int) -> None:
 def move_back(scenario: Scenario, groups: int, lost: int) -> None:
     """Give node2 its groups again, and wait until the nodes are calm."""
     began_s = boot_time_s()
-    run(scenario, MOVE_BACK, groups)
+    run(scenario, client_programs.move_back, groups, NODES)
     scenario.wait_until("all groups are back", lambda: len(online(scenario, began_s)) >= lost, TIMEOUT_S)
     wait_for_idle_cpu()
 
@@ -123,22 +93,22 @@ def take_over(scenario: Scenario, lost: int) -> tuple[float, float, float]:
 def create(scenario: Scenario, groups: int, nodes: int = NODES) -> float:
     """Create the groups on the first `nodes` nodes in turn. Return the seconds that this took."""
     began_s = boot_time_s()
-    run(scenario, f"nodes = {nodes}{CREATE}", groups)
+    run(scenario, client_programs.create_groups, groups, nodes)
     return boot_time_s() - began_s
 
 
 def start(scenario: Scenario, groups: int) -> float:
     """Bring all groups online. Return the seconds until the last one is online."""
     began_s = boot_time_s()
-    run(scenario, START, groups)
+    run(scenario, client_programs.start_groups, groups)
     scenario.wait_until("all groups are online", lambda: len(online(scenario, began_s)) >= groups, TIMEOUT_S)
     return max(online(scenario, began_s).values()) - began_s
 
 
-def run(scenario: Scenario, program: str, groups: int) -> None:
+def run(scenario: Scenario, program: Callable[..., None], *numbers: int) -> None:
     """Run a Python program on the first node."""
     lab = scenario.lab
-    words = (sys.executable, "-c", program, str(groups))
+    words = client_programs.argv(program, *numbers)
     done = backends.run(lab.backend, lab.machine(1), words, timeout_s=TIMEOUT_S, capture=True)
     assert done.returncode == 0, done.stderr
 

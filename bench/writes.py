@@ -33,7 +33,6 @@ from quorate.lab.scenario import Scenario, prepend_venv_to_path
 from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import tls_context
-from quorate.schema.changes import PropertyChange
 
 LAB = "bench-writes"
 GROUP = "written"
@@ -105,7 +104,7 @@ def on_node(count: int) -> None:
         writers = (
             change,
             lambda: ask(etcd, "POST", "/v3/kv/put", put),
-            lambda: cluster.change("PATCH", "groups", GROUP, body=PropertyChange(properties=dict(next(changes)))),
+            lambda: cluster.groups.set(GROUP, next(changes)),
         )
         print(json.dumps([*medians_ms(writers, count), size]))
 

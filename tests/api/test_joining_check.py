@@ -6,7 +6,8 @@ from in_memory.two_nodes import TwoNodes
 
 from quorate.client import open_cluster
 from quorate.model.cluster.enrolment import EnrolmentRequest
-from quorate.schema.probes import JoinValidationRequest, JoinValidationResponse, ProbePlan, ProbeTarget
+from quorate.schema import internal_api
+from quorate.schema.probes import JoinValidationRequest, ProbePlan, ProbeTarget
 
 
 def test_cluster_says_what_prevents_a_machine_from_joining_and_all_nodes_send_to_it(nodes: TwoNodes) -> None:
@@ -19,7 +20,7 @@ def test_cluster_says_what_prevents_a_machine_from_joining_and_all_nodes_send_to
         plan=ProbePlan(own=-1, secret="ab" * 16, machines=(new, node)), machines={"new": wrong}
     )
     with open_cluster("alpha") as cluster:
-        answer = cluster.request(JoinValidationResponse, "POST", "validation", "joining", body=check)
+        answer = cluster.call(internal_api.VALIDATE_JOINING_MACHINES(body=check))
     assert {problem.code for problem in answer.refusals["new"]} == {
         *("name_in_use", "software_incompatible", "network_missing"),
     }

@@ -15,6 +15,7 @@ from quorate.model.resources.node_check import VALID_PROPERTIES_CHECK_CODE, Node
 from quorate.resources.replicated_disk.content import DiskContent
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.node_checks import check_disk_content
+from quorate.schema import api
 from quorate.schema.preflight import ResourcePreflightRequest, ResourcePreflightResponse
 
 TYPE = "generic_application"
@@ -24,7 +25,7 @@ PROGRAM = ("--set", "user=root", "--set", "command_line=/opt/shop")
 def ask() -> ResourcePreflightResponse:
     request = ResourcePreflightRequest(type=TYPE, properties={"command_line": "/opt/shop", "user": "root"})
     with open_cluster("alpha") as cluster:
-        return cluster.request(ResourcePreflightResponse, "POST", "can-run", body=request)
+        return cluster.call(api.RUN_PREFLIGHT(body=request))
 
 
 def create(nodes: TwoNodes, *words: str, status: int = 0) -> str:

@@ -39,6 +39,7 @@ from quorate.model.quorum.witness_host import EnrolledWitness, WitnessCertificat
 from quorate.model.security.shared_keys import KeyRotationProgress
 from quorate.model.security.users import UserCertificate
 from quorate.node.config.paths import FilePaths
+from quorate.schema import api
 from quorate.schema.cluster import KeysResponse
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import IssuedCertificate
@@ -241,7 +242,7 @@ async def test_command_over_the_network_renews_a_certificate_that_expires_soon(
 
     def fetch() -> WhoAmI:
         with open_cluster() as cluster:
-            return cluster.fetch(WhoAmI, "me")
+            return cluster.call(api.WHO_AM_I())
 
     assert (await asyncio.to_thread(fetch)).name == "ann"
     renewed = load_contexts()["alpha"]

@@ -125,12 +125,14 @@ def test_no_option_has_a_unit_in_its_name() -> None:
         ("explain node node2", ["node2"]),
         ("resource type show ip", ["ip_address"]),
         ("fence test ", []),
+        ("node check delete ", ["uplink"]),
         ("group create w", []),
     ],
 )
 def test_shell_completes_the_names_of_objects(line: CommandLine, typed: str, offered: list[str]) -> None:
     for group in ("web", "wiki"):
         line.run("group", "create", group)
+    line.run("node", "check", "create", "uplink", "ping://192.0.2.1")
     words = {"COMP_WORDS": f"quorate {typed}", "COMP_CWORD": str(typed.count(" ") + 1)}
     environment = {"QUORATE_ROOT": str(line.root), "_QUORATE_COMPLETE": "bash_complete", **words}
     shown = CliRunner().invoke(main, env=environment, prog_name="quorate").output

@@ -9,7 +9,6 @@ import pytest
 from fakes.store_memory import Fault
 from in_memory.two_nodes import TwoNodes
 
-from quorate.api.routes import ROUTES
 from quorate.client import (
     ChangeFailed,
     Cluster,
@@ -19,71 +18,67 @@ from quorate.client import (
     Refused,
     open_cluster,
 )
-from quorate.client.async_cluster import is_idempotent
 from quorate.client.transports import Request
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent
 from quorate.runtime.http_requests import HttpRequest
-from quorate.schema.changes import ChangeResponse
-from quorate.schema.groups import NewGroup
-from quorate.schema.history import PastChanges
-from quorate.schema.objects import WhoAmI
-from quorate.schema.tokens import NewTokenResponse, TokenRequest
+from quorate.schema import api
+from quorate.schema.tokens import TokenRequest
 
 
 def owner(cluster: Cluster) -> str:
-    return cluster.group("web").owner
+    return cluster.groups.show("web").owner
 
 
 @pytest.mark.conformance("AP-01")
 def test_program_reads_the_cluster_through_any_node_by_its_name_or_address(nodes: TwoNodes) -> None:
     for name in ("alpha", f"127.0.0.1:{nodes.proxies[1].port}", ""):
         with open_cluster(name) as cluster:
-            assert [(group.name, group.state, group.owner) for group in cluster.groups()] == [
+            assert [(group.name, group.state, group.owner) for group in cluster.groups.list()] == [
                 ("database", "online", "node2"),
                 ("web", "online", "node1"),
             ]
-            assert {resource.name for resource in cluster.resources()} == {"database-server", "web-server"}
-            assert [node.name for node in cluster.nodes()] == ["node1", "node2"]
-            assert [group.name for group in cluster.groups(limit=1)] == ["database"]
-            assert [group.name for group in cluster.groups(after="database")] == ["web"]
-            assert [resource.name for resource in cluster.resources(text="WEB")] == ["web-server"]
-            newest, *older = cluster.history()
-            assert (cluster.history(limit=1), cluster.history(after=newest.id)) == ((newest,), tuple(older))
-            assert {change.record.object_name for change in cluster.history(about="web")} == {"web", "web-server"}
-            assert cluster.incidents(limit=1) == ()
+            assert {resource.name for resource in cluster.resources.list()} == {"database-server", "web-server"}
+            assert [node.name for node in cluster.nodes.list()] == ["node1", "node2"]
+            assert [group.name for group in cluster.groups.list(limit=1)] == ["database"]
+            assert [group.name for group in cluster.groups.list(after="database")] == ["web"]
+            assert [resource.name for resource in cluster.resources.list(text="WEB")] == ["web-server"]
+            newest, *older = cluster.history.list()
+            assert (cluster.history.list(limit=1), cluster.history.list(after=newest.id)) == ((newest,), tuple(older))
+            assert {change.record.object_name for change in cluster.history.list(about="web")} == {"web", "web-server"}
+            assert cluster.incidents.list(limit=1) == ()
             assert cluster.status().name == "alpha"
-            assert cluster.explain_group("web").running
+            assert cluster.groups.explain("web").running
 
 
 @pytest.mark.conformance("AP-12")
 def test_program_moves_a_group_and_waits_until_it_runs_on_the_other_node(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
-        planned = cluster.move_group("web", to="node2", preview=True)
+        planned = cluster.groups.move("web", to="node2", dry_run=True)
         moves = [step for step in planned.preview.steps if step.what == "move"]
         assert [(step.group, step.source, step.target) for step in moves] == [("web", "node1", "node2")]
         assert planned.wait().outcome == "preview"
         assert owner(cluster) == "node1"
-        change = cluster.move_group("web", to="node2", reason="test")
+        change = cluster.groups.move("web", to="node2", reason="test")
         assert change.response.outcome == "accepted"
         assert (change.wait().outcome, owner(cluster)) == ("done", "node2")
         with pytest.raises(ValueError, match="not a preview"):
             _ = change.preview
         for target in ("", "node1"):  # to the other node, and to the node on which it is already
-            assert (cluster.move_group("web", to=target).wait().outcome, owner(cluster)) == ("done", "node1")
+            assert (cluster.groups.move("web", to=target).wait().outcome, owner(cluster)) == ("done", "node1")
 
 
 def test_wait_ends_with_an_error_if_the_change_takes_no_effect_or_too_much_time(nodes: TwoNodes) -> None:
     nodes.stop_coordinator()
     with open_cluster("alpha") as cluster:
-        change = cluster.move_group("web", to="node2")
+        change = cluster.groups.move("web", to="node2")
         with pytest.raises(NotFinished, match="web: the change has not taken effect within 0 s"):
             change.wait(timeout_s=0)
-        cluster.stop_group("web")
+        cluster.groups.stop("web")
         nodes.call(nodes.start_coordinator)
-        change = cluster.start_group("web")
-        cluster.stop_group("web").wait()
+        change = cluster.groups.start("web")
+        cluster.groups.stop("web").wait()
         with pytest.raises(ChangeFailed) as caught:
             change.wait()
         assert [problem.code for problem in caught.value.problems] == ["group_does_not_run"]
@@ -92,7 +87,7 @@ def test_wait_ends_with_an_error_if_the_change_takes_no_effect_or_too_much_time(
 
 def test_refused_change_names_every_problem_with_its_remedy(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster, pytest.raises(Refused) as caught:
-        cluster.move_group("wbe", to="nod2")
+        cluster.groups.move("wbe", to="nod2")
     found = [(problem.code, problem.remedy) for problem in caught.value.problems]
     assert found == [("name_unknown", "did you mean web?"), ("name_unknown", "did you mean node2?")]
 
@@ -113,12 +108,12 @@ def test_second_node_takes_over_if_the_first_one_is_lost_or_silent(
 
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.cut)
-        assert cluster.move_group("web", to="node2").wait().outcome == "done"
+        assert cluster.groups.move("web", to="node2").wait().outcome == "done"
         nodes.do(nodes.first.restore())
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.hold_answers)
         monkeypatch.setattr(Request, "to", hasty_with_first)
-        assert cluster.fetch(WhoAmI, "me").node == "node2"
+        assert cluster.who_am_i().node == "node2"
         nodes.call(nodes.first.release_answers)
 
 
@@ -126,16 +121,16 @@ def test_second_node_takes_over_if_the_first_one_is_lost_or_silent(
 def test_node_that_cannot_change_anything_now_is_left_for_another_one(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
         nodes.worlds[0].store.inject(*[Fault.UNAVAILABLE] * 200)
-        cluster.change("POST", "groups", body=NewGroup(name="more"))
-        assert cluster.fetch(WhoAmI, "me").node == "node2"
+        cluster.groups.create("more")
+        assert cluster.who_am_i().node == "node2"
 
 
 def test_change_is_made_only_once_although_its_response_was_lost(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.drop_next_answer)
-        answer = cluster.change("POST", "groups", body=NewGroup(name="more"), reason="once").response
+        answer = cluster.groups.create("more", reason="once").response
         assert (answer.name, answer.changed) == ("more", True)
-        history = cluster.fetch(PastChanges, "history").changes
+        history = cluster.call(api.LIST_HISTORY()).changes
     assert len([past for past in history if past.record.reason == "once"]) == 1
 
 
@@ -143,14 +138,14 @@ def test_program_can_change_the_cluster_after_the_clock_of_the_node_was_set(node
     with open_cluster("alpha") as cluster:
         for world in nodes.worlds:
             world.now_s += 3600.0
-        assert cluster.change("POST", "groups", body=NewGroup(name="more")).response.changed
+        assert cluster.groups.create("more").response.changed
 
 
 def test_request_that_cannot_be_repeated_is_reported_if_its_response_was_lost(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.drop_next_answer)
         with pytest.raises(OutcomeUnknown) as caught:
-            cluster.request(NewTokenResponse, "POST", "tokens", body=TokenRequest())
+            cluster.call(api.CREATE_TOKEN(body=TokenRequest()))
         assert caught.value.problems[0].remedy == "check whether the change was made; if not, send the request again"
 
 
@@ -159,7 +154,7 @@ def test_lost_cluster_is_reported_when_the_retry_period_is_over(nodes: TwoNodes)
         for proxy in nodes.proxies:
             nodes.call(proxy.cut)
         with pytest.raises(NoConnection, match="no response from"):
-            cluster.groups()
+            cluster.groups.list()
         nodes.do(nodes.first.restore())
         assert owner(cluster) == "node1", "the cluster is there again, and the program goes on"
 
@@ -209,20 +204,13 @@ def test_watch_ends_with_its_cluster(nodes: TwoNodes) -> None:
     cluster.close()
     assert list(events) == []
     with pytest.raises(RuntimeError, match="closed"):
-        cluster.groups()
+        cluster.groups.list()
 
 
 @pytest.mark.conformance("EV-06")
 def test_watch_ends_if_no_event_comes_in_time(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
         assert [event.kind for event in cluster.watch(idle_s=0.1)] == ["reconnected"]
-
-
-def test_every_route_whose_changes_the_client_repeats_makes_them_once() -> None:
-    for route in ROUTES:
-        if route.response_type is ChangeResponse:
-            path = route.path.removeprefix("/v1/").split("/")
-            assert is_idempotent(path) == ("change_id" in route.query), route.path
 
 
 async def test_program_with_asyncio_watches_and_changes_the_cluster_at_the_same_time(nodes: TwoNodes) -> None:
@@ -237,21 +225,21 @@ async def test_program_with_asyncio_watches_and_changes_the_cluster_at_the_same_
 
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(watch())
-            change = await cluster.move_group("web", to="node2")
+            change = await cluster.groups.move("web", to="node2")
             assert (await change.wait()).outcome == "done"
             await moved.wait()
-        assert (await cluster.group("web")).owner == "node2"
+        assert (await cluster.groups.show("web")).owner == "node2"
         nodes.call(nodes.first.cut)
-        first, second = await asyncio.gather(cluster.groups(), cluster.nodes())
+        first, second = await asyncio.gather(cluster.groups.list(), cluster.nodes.list())
         assert (len(first), len(second)) == (2, 2)
 
 
 def test_program_drains_a_node_and_resumes_it(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
-        cluster.drain_node("node2")
-        assert cluster.nodes()[1].state in {"draining", "paused"}
-        cluster.resume_node("node2")
-        assert cluster.nodes()[1].state == "up"
+        cluster.nodes.drain("node2")
+        assert cluster.nodes.list()[1].state in {"draining", "paused"}
+        cluster.nodes.resume("node2")
+        assert cluster.nodes.list()[1].state == "up"
 
 
 OWN_TYPE = """
@@ -271,9 +259,9 @@ def test_program_registers_a_resource_type_and_removes_it(nodes: TwoNodes) -> No
         return [known.record.code for known in world.view.registered_types.values()]
 
     with open_cluster("alpha") as cluster:
-        cluster.register_type("own", OWN_TYPE)
-        assert cluster.unregister_type("own", preview=True).response.outcome == "preview"
+        cluster.resource_types.register("own", OWN_TYPE)
+        assert cluster.resource_types.unregister("own", dry_run=True).response.outcome == "preview"
         assert stored() == [OWN_TYPE]
-        cluster.unregister_type("own", reason="not used")
+        cluster.resource_types.unregister("own", reason="not used")
         assert stored() == []
-        assert cluster.history(limit=1)[0].record.reason == "not used"
+        assert cluster.history.list(limit=1)[0].record.reason == "not used"

@@ -28,7 +28,6 @@ from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.schema import api
 from quorate.schema.events import Event
-from quorate.schema.objects import WhoAmI
 
 
 @pytest.fixture(autouse=True)
@@ -162,7 +161,7 @@ def test_failed_change_is_reported_as_refused_unavailable_or_unknown(
     answering: Callable[[bytes], str], answer: bytes, expected: type[Exception]
 ) -> None:
     with open_cluster(answering(answer), retry_for_s=0) as cluster, pytest.raises(expected):
-        cluster.change("POST", "groups")
+        cluster.groups.create("web")
 
 
 def test_event_is_read_completely_if_its_text_has_line_separators(answering: Callable[[bytes], str]) -> None:
@@ -178,7 +177,7 @@ def test_event_that_cannot_be_decoded_is_reported_as_an_unexpected_response(answ
 
 def test_lost_response_to_a_query_is_reported_as_no_connection(answering: Callable[[bytes], str]) -> None:
     with open_cluster(answering(b""), retry_for_s=0) as cluster, pytest.raises(NoConnection):
-        cluster.fetch(WhoAmI, "me")
+        cluster.call(api.WHO_AM_I())
 
 
 def test_connection_that_the_server_resets_before_tls_begins_is_closed() -> None:

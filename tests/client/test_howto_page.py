@@ -29,7 +29,7 @@ def test_examples_work_one_after_the_other_and_print_what_the_page_says(nodes: T
             try:
                 if "Keep the group web on the node" in program:  # this program has no end
                     with open_cluster("alpha") as cluster:
-                        cluster.move_group("database", to="node1").wait()
+                        cluster.groups.move("database", to="node1").wait()
                     assert running.stdout.readline() == "web runs on node1 now\n"
                     continue
                 printed, _ = running.communicate(timeout=TIMEOUT_S)

@@ -26,6 +26,7 @@ from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET
 from quorate.model.cluster.versions import PROTOCOL_RELEASE, VERSION
+from quorate.schema import api
 from quorate.schema.groups import NewGroup
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
@@ -288,8 +289,8 @@ def test_incomplete_forecast_is_completed_by_the_proposed_command(cluster: Clust
         for number in range(MANY_GROUPS):  # over one connection, because many commands would take minutes
             name, demand = f"many{number}", f"memory={number + 2}"
             new = NewGroup(name=name, properties={"demand": [demand], "priority": 1000 + number})
-            client.change("POST", "groups", body=new)
-            client.start_group(name)
+            client.change(api.CREATE_GROUP(body=new))
+            client.groups.start(name)
     set_memory(1)
     read = solve(cluster, "forecast_incomplete", lambda: set_memory(1_000_000))
     assert set(re.findall(r"many\d+", read)) == {f"many{number}" for number in range(MANY_GROUPS)}

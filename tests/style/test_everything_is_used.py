@@ -17,7 +17,7 @@ import pytest
 ROOT: Final = Path(__file__).parents[2]
 TEST_EQUIPMENT: Final = ("sdk/testing.py",)
 """Made for the tests of users."""
-FOR_OTHERS: Final = ("sdk/application.py", "client/cluster.py", "client/async_cluster.py", "client/__init__.py")
+FOR_OTHERS: Final = ("sdk/application.py", "client/cluster.py", "client/methods/", "client/__init__.py")
 """Made for programs that others write."""
 CALLED_BY_OTHERS: Final = {
     *("list_commands", "get_command", "format_commands", "shell_complete"),  # click

@@ -16,7 +16,8 @@ from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.sessions import create_session, new_session, token_hash
 from quorate.control.groups.group import delete_group, start_group, stop_group
 from quorate.model import keys
-from quorate.schema.objects import ClusterStatus, WhoAmI
+from quorate.schema import api
+from quorate.schema.objects import ClusterStatus
 from quorate.web.daemon_client import DaemonClient
 from quorate.web.live import LiveUpdates
 from quorate.web.rate_limit import MAX_CHARGED_DURATION_S, EndpointRateLimiter
@@ -83,14 +84,14 @@ async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one
         assert await anext(changes) is None
 
         async def shown() -> ClusterStatus:
-            return await now.read(SESSION, await service.read(SESSION, "/v1/me", WhoAmI))
+            return await now.read(SESSION, await service.read(SESSION, api.WHO_AM_I()))
 
         first = await shown()
         await run(world, lambda view, context: stop_group(view, "web", context))
         await world.assign("web", 3, 2)
         while now.record_change(await anext(changes)) or world.view.position.revision > now.notified[1]:
             pass
-        second, whole = await shown(), await service.read(SESSION, "/v1/cluster", ClusterStatus)
+        second, whole = await shown(), await service.read(SESSION, api.SHOW_CLUSTER())
         assert second.groups == whole.groups != first.groups
         assert (
             [node.groups for node in second.nodes] == [node.groups for node in whole.nodes] == [(), ("db",), ("web",)]
@@ -112,8 +113,8 @@ async def test_costly_view_stays_old_for_a_while_and_then_the_pages_are_told(
         views = ViewCache(service, budgets, lambda: renewals.put_nowait(None))
 
         async def groups() -> int:
-            me = await service.read(SESSION, "/v1/me", WhoAmI)
-            return len((await views.read(SESSION, me, "/v1/cluster", ClusterStatus)).groups)
+            me = await service.read(SESSION, api.WHO_AM_I())
+            return len((await views.read(SESSION, me, api.SHOW_CLUSTER())).groups)
 
         assert await groups() == 2
         now_s = asyncio.get_running_loop().time()

@@ -8,10 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from quorate.schema.objects import WhoAmI
+from quorate.schema import api
+from quorate.schema.groups import MoveRequest
+from quorate.schema.tokens import TokenRequest
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 
-MOVE = ("a session", "POST", "/v1/groups/web/move")
+MOVE = api.MOVE_GROUP("web", body=MoveRequest())
 
 
 async def problem_of(request: Awaitable[object]) -> str:
@@ -27,9 +29,11 @@ async def test_outcome_is_unknown_only_if_the_daemon_has_received_a_change(tmp_p
         writer.close()
 
     async with DaemonClient(tmp_path / "console.sock") as service:
-        assert await problem_of(service.change(*MOVE, {})) == "daemon_unresponsive", "nothing was sent"
+        assert await problem_of(service.change("a session", MOVE)) == "daemon_unresponsive", "nothing was sent"
         async with await asyncio.start_unix_server(end_without_answer, tmp_path / "console.sock"):
-            assert await problem_of(service.change(*MOVE, {})) == "response_lost"
-            assert await problem_of(service.create_token("a session")) == "response_lost"
-            assert await problem_of(service.change(*MOVE, {}, preview="true")) == "daemon_unresponsive"
-            assert await problem_of(service.read("a session", "/v1/me", WhoAmI)) == "daemon_unresponsive"
+            assert await problem_of(service.change("a session", MOVE)) == "response_lost"
+            assert (
+                await problem_of(service.change("a session", api.CREATE_TOKEN(body=TokenRequest()))) == "response_lost"
+            )
+            assert await problem_of(service.change("a session", MOVE.with_query(preview=True))) == "daemon_unresponsive"
+            assert await problem_of(service.read("a session", api.WHO_AM_I())) == "daemon_unresponsive"

@@ -9,42 +9,45 @@ from click.shell_completion import CompletionItem
 
 from quorate.cli.session import Session
 from quorate.client.errors import CallFailed
+from quorate.model.base import Value
 from quorate.model.problems import Refused
 from quorate.runtime.overriding import override
+from quorate.schema import api
+from quorate.schema.api_operation import ApiOperation, NoInput, read
 from quorate.schema.names import NameList
 
-API_ROUTES_BY_METAVAR: Final = {
-    "NODE": "nodes",
-    "GROUP": "groups",
-    "RESOURCE": "resources",
-    "OTHER": "resources",
-    "NETWORK": "networks",
-    "TYPE": "resource-types",
-    "DEVICE": "fence",
-    "CHECK": "checks",
-    "RECEIVER": "alert-receivers",
+LISTS_BY_METAVAR: Final[dict[str, ApiOperation[NoInput, Value]]] = {
+    "NODE": api.LIST_NODES,
+    "GROUP": api.LIST_GROUPS,
+    "RESOURCE": api.LIST_RESOURCES,
+    "OTHER": api.LIST_RESOURCES,
+    "NETWORK": api.LIST_NETWORKS,
+    "TYPE": api.LIST_TYPES,
+    "DEVICE": api.LIST_FENCE_DEVICES,
+    "CHECK": api.LIST_CHECKS,
+    "RECEIVER": api.LIST_ALERT_RECEIVERS,
 }
 
 
 class ObjectNameType(click.types.StringParamType):
     """A click parameter type that completes object names in the shell.
 
-    The names come from the API route `path`. If `path` is empty, the command's `kind` argument selects the route.
+    The names come from the operation `listing`. If it is None, the command's `kind` argument selects one.
     """
 
-    def __init__(self, path: str = "") -> None:
-        self._path = path
+    def __init__(self, listing: ApiOperation[NoInput, Value] | None = None) -> None:
+        self._listing = listing
 
     @override
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
         """Return the names that start with `incomplete`, or nothing if no node responds."""
         del param
-        path = self._path or API_ROUTES_BY_METAVAR.get(str(ctx.params.get("kind")).upper())
-        if not path:
+        listing = self._listing or LISTS_BY_METAVAR.get(str(ctx.params.get("kind")).upper())
+        if listing is None:
             return []
         session = Session(as_json=False, endpoint=ctx.params.get("endpoint") or "")
         try:
-            names = session.fetch(NameList, path).all()
+            names = session.call(read(listing.path, NameList)()).all()
         except (CallFailed, Refused):
             return []
         finally:
@@ -55,7 +58,7 @@ class ObjectNameType(click.types.StringParamType):
 def enable_name_completion(command: click.Command) -> None:
     """Enable shell completion for a command's parameters that name an existing object, such as NODE or GROUP."""
     for parameter in command.params:
-        path = API_ROUTES_BY_METAVAR.get((parameter.metavar or "").strip("[]."))
+        listing = LISTS_BY_METAVAR.get((parameter.metavar or "").strip("[]."))
         is_new = command.name in {"create", "add"} and isinstance(parameter, click.Argument)
-        if path and parameter.type is click.STRING and not is_new:
-            parameter.type = ObjectNameType(path)
+        if listing is not None and parameter.type is click.STRING and not is_new:
+            parameter.type = ObjectNameType(listing)

@@ -17,9 +17,8 @@ from quorate.model.resources.database_jobs import (
     DatabaseJobRequest,
     DatabaseJobStatus,
 )
+from quorate.schema import api
 from quorate.schema.groups import AdoptionRequest
-from quorate.schema.history import PastChanges
-from quorate.schema.objects import GroupView
 
 MAX_POLL_INTERVAL_S: Final = 2.0
 DATA_NOT_REPLACED_MESSAGE: Final = "the data are not adopted yet, and the node keeps trying; `quorate status` says why"
@@ -27,15 +26,13 @@ DATA_NOT_REPLACED_MESSAGE: Final = "the data are not adopted yet, and the node k
 
 def fetch_group_owner(session: Session, group: str) -> str:
     """Return the name of the node that owns a group."""
-    return session.fetch(GroupView, "groups", group).owner
+    return session.call(api.SHOW_GROUP(group)).owner
 
 
 def run_job(session: Session, node: str, request: DatabaseJobRequest) -> DatabaseJobStatus:
     """Run a PostgreSQL job on a node, and poll until it has finished. Raise Refused if it fails."""
     shown, pause_s = "", 0.05
-    while not (
-        job := session.cluster.request(DatabaseJobStatus, "POST", "nodes", node, "database-job", body=request)
-    ).is_done:
+    while not (job := session.call(api.RUN_DATABASE_JOB(node, body=request))).is_done:
         if job.progress != shown and not session.as_json:
             echo(f"{node}: {(shown := job.progress)}", err=True)
         time.sleep(pause_s := min(pause_s * 1.5, MAX_POLL_INTERVAL_S))
@@ -47,7 +44,7 @@ def archive_current_wal(session: Session, group: str, *, is_needed: bool) -> Dat
 
     Raise Refused if backups are not configured. With `is_needed`, also raise it if a running primary fails to archive.
     """
-    found = session.fetch(GroupView, "groups", group)
+    found = session.call(api.SHOW_GROUP(group))
     try:
         return run_job(session, found.owner, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="archive"))
     except Refused as refusal:
@@ -68,9 +65,9 @@ def confirm_data_replacement(group: str, node: str, directory: str) -> None:
 def require_node_can_be_primary(session: Session, group: str, node: str) -> None:
     """Raise Refused if a dry run shows that the database group could not restart with `node` as primary."""
     lasting = list[Problem]()
-    for verb, body in (("adopt", AdoptionRequest(node=node)), ("start", None)):
+    for request in (api.ADOPT_DATA(group, body=AdoptionRequest(node=node)), api.START_GROUP(group)):
         try:
-            session.change("POST", "groups", group, verb, body=body, preview=True)
+            session.change(request, dry_run=True)
         except Refused as refusal:
             lasting += (one for one in refusal.problems if one.code not in {"adoption_while_running", "owner_cannot"})
     if has_errors(lasting):
@@ -99,15 +96,15 @@ def restart_with_restored_data(session: Session, group: str, node: str, director
     run_job(session, node, job)
     session.wait_s, body = session.timeout_s, AdoptionRequest(node=node, directory=directory)
     try:
-        session.change("POST", "groups", group, "stop")  # the adoption is refused if the stop has failed
-        changed = session.change("POST", "groups", group, "adopt", body=body)
+        session.change(api.STOP_GROUP(group))  # the adoption is refused if the stop has failed
+        changed = session.change(api.ADOPT_DATA(group, body=body))
         if changed.outcome == "failed":
             session.finish(changed, "", failed=DATA_NOT_REPLACED_MESSAGE)
-        changed = session.change("POST", "groups", group, "start")  # the start waits for an adoption in progress
+        changed = session.change(api.START_GROUP(group))  # the start waits for an adoption in progress
     except BaseException:
         is_adopted = False
         try:  # an interrupted request may still have taken effect
-            is_adopted = any(directory in one.record.detail for one in session.fetch(PastChanges, "history").changes)
+            is_adopted = any(directory in one.record.detail for one in session.call(api.LIST_HISTORY()).changes)
         finally:
             commands = authoritative_data_commands(group, node, directory, 2 if is_adopted else 0)
             print_problem(warning("restore_not_finished", group=group, commands=commands))

@@ -9,8 +9,8 @@ from quorate.cli.session import Session
 from quorate.cli.terminal import echo
 from quorate.model.base import replace
 from quorate.model.problems import Refused
+from quorate.schema import api
 from quorate.schema.changes import ChangeResponse, PropertyChange
-from quorate.schema.objects import ClusterStatus
 
 
 def prompt_for_lease(session: Session, changed: ChangeResponse) -> ChangeResponse:
@@ -23,7 +23,7 @@ def prompt_for_lease(session: Session, changed: ChangeResponse) -> ChangeRespons
         return changed
     if not (sys.stdin and sys.stdin.isatty() and sys.stderr.isatty()):
         return changed
-    choices = {str(number): one for number, one in enumerate(session.fetch(ClusterStatus, "cluster").lease_choices, 1)}
+    choices = {str(number): one for number, one in enumerate(session.call(api.SHOW_CLUSTER()).lease_choices, 1)}
     echo("A group with a disk is killed if a network outage outlasts the lease. The cluster has one lease:", err=True)
     for number, choice in choices.items():
         echo(f"  {number}) {choice.words}", err=True)
@@ -31,6 +31,6 @@ def prompt_for_lease(session: Session, changed: ChangeResponse) -> ChangeRespons
         chosen = choices[prompt("Choose 1 or 2, or type 'later'", "").strip()]
     except (KeyError, Refused):
         return changed
-    session.change("PATCH", "cluster", body=PropertyChange(properties={"lease_ms": chosen.lease_ms}))
+    session.change(api.CHANGE_CLUSTER(body=PropertyChange(properties={"lease_ms": chosen.lease_ms})))
     echo(f"the cluster now has lease_ms={chosen.lease_ms}")
     return replace(changed, warnings=others)

@@ -9,8 +9,9 @@ from quorate.client.errors import OutcomeUnknown, Unavailable
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE
+from quorate.schema import api
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.preflight import ResourcePreflightRequest, ResourcePreflightResponse
+from quorate.schema.preflight import ResourcePreflightRequest
 
 PREFLIGHT_TIMEOUT_S: Final = 4.0
 """Timeout after which the command continues without the preflight results. The daemon's is shorter."""
@@ -33,9 +34,7 @@ def run_preflight(
     raise Refused if no node has a network interface for the resource's IP address.
     """
     try:
-        answer = session.cluster.request(
-            ResourcePreflightResponse, "POST", "can-run", body=request, timeout_s=PREFLIGHT_TIMEOUT_S
-        )
+        answer = session.call(api.RUN_PREFLIGHT(body=request), timeout_s=PREFLIGHT_TIMEOUT_S)
     except (Refused, Unavailable, OutcomeUnknown):
         return ()
     for one in answer.checks if needs_address and not answer.unreachable else ():

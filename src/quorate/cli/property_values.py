@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable
-from typing import NoReturn
+from typing import Final, NoReturn
 
 from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, parse_pairs
@@ -16,9 +16,17 @@ from quorate.model.problems import Refused, error
 from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
 from quorate.output.property_value import split_list
+from quorate.schema import api
 from quorate.schema.changes import PropertyChange
 
 PropertyLookup = Callable[[str], PropertyDefinition | None]
+CHANGE_OPERATIONS: Final = {
+    "cluster": api.CHANGE_CLUSTER,
+    "node": api.CHANGE_NODE,
+    "group": api.CHANGE_GROUP,
+    "network": api.CHANGE_NETWORK,
+    "interface": api.CHANGE_INTERFACE,
+}
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 
@@ -39,13 +47,13 @@ def parse_properties(option: str, given: Iterable[str], find: PropertyLookup) ->
     return {name: _value(known[name], text) for name, text in texts.items()}
 
 
-def change_properties(session: Session, kind: str, option: str, given: Iterable[str], *path: str) -> NoReturn:
+def change_properties(session: Session, kind: str, option: str, given: Iterable[str], name: str = "") -> NoReturn:
     """Set properties of an object from the `NAME=VALUE` strings in `given`, print the result, and exit.
 
     `kind` is the object's class, such as `group`. `option` names the command-line parameter in error messages.
     """
-    values = parse_properties(option, given, lambda name: find_common_property(PROPERTY_SCHEMAS[kind].settable, name))
-    session.finish(session.change("PATCH", *path, body=PropertyChange(properties=values)), "changed")
+    values = parse_properties(option, given, lambda key: find_common_property(PROPERTY_SCHEMAS[kind].settable, key))
+    session.finish(session.change(CHANGE_OPERATIONS[kind](name, body=PropertyChange(properties=values))), "changed")
 
 
 def read_secret_properties(given: Iterable[str], find: PropertyLookup) -> dict[str, PropertyValue]:

@@ -18,9 +18,10 @@ from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.text.formatting import join_names
 from quorate.output.replicas import replica_state_label
 from quorate.runtime.threads import in_thread, start_thread
+from quorate.schema import api
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MoveRequest, ReplicaActionRequest
-from quorate.schema.objects import GroupView, ReplicationView
+from quorate.schema.objects import ReplicationView
 
 PROGRESS_PRINT_INTERVAL_S: Final = 3.0
 POLL_INTERVAL_S: Final = 0.25
@@ -31,7 +32,7 @@ _SWITCHOVER: Final = ""
 
 def fetch_replicas(session: Session, group: str) -> ReplicationView:
     """Return the replicas of a group. Raise Refused if it has none."""
-    found = session.fetch(GroupView, "groups", group).replication
+    found = session.call(api.SHOW_GROUP(group)).replication
     if found is None:
         raise Refused([error("nothing_replicated", where="group", group=group)])
     return found
@@ -41,7 +42,8 @@ def restart_or_rebuild_replica(
     session: Session, group: str, node: str, verb: Literal["restart", "rebuild"]
 ) -> ChangeResponse:
     """Restart or rebuild the replica on one node, printing its progress. Return the cluster's response."""
-    request = partial(session.change, "POST", "groups", group, f"{verb}-replica", body=ReplicaActionRequest(node=node))
+    operation = api.RESTART_REPLICA if verb == "restart" else api.REBUILD_REPLICA
+    request = partial(session.change, operation(group, body=ReplicaActionRequest(node=node)))
     return asyncio.run(_with_progress(request, Session(as_json=False, endpoint=session.endpoint), group, node))
 
 
@@ -59,10 +61,10 @@ def rolling_restart(session: Session, group: str) -> ChangeResponse:
         )
     # Preview all steps first, so that a refusal comes before any restart.
     asked = [
-        session.change("POST", "groups", group, "restart-replica", body=ReplicaActionRequest(node=node), preview=True)
+        session.change(api.RESTART_REPLICA(group, body=ReplicaActionRequest(node=node)), dry_run=True)
         for node in others
     ]
-    planned = session.change("POST", "groups", group, "move", body=MoveRequest(), preview=True)
+    planned = session.change(api.MOVE_GROUP(group, body=MoveRequest()), dry_run=True)
     for problem in dict.fromkeys(problem for one in asked for problem in one.warnings):
         print_problem(problem)
     if session.preview:
@@ -86,7 +88,7 @@ def _take_steps(session: Session, group: str, primary: str, steps: list[str]) ->
     while True:
         if steps[0] == _SWITCHOVER:
             echo_progress_line(f"moving the primary away from {primary}, which restarts as a replica")
-            changed = session.change("POST", "groups", group, "move", body=MoveRequest())
+            changed = session.change(api.MOVE_GROUP(group, body=MoveRequest()))
             # A replica can lower a limit such as max_connections only after the primary has done so.
             replicas = _wait_for_replicas(session, group).replicas if changed.outcome == "done" else ()
             steps += [one.node for one in replicas if one.pending and one.role in {"complete", "asynchronous"}]

@@ -13,8 +13,7 @@ from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common_pro
 from quorate.model.old_names import current_property_name
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
-from quorate.schema.objects import ResourceView
-from quorate.schema.resource_types import TypeView
+from quorate.schema import api
 
 HEALTH_CHECK_HELP: Final = (
     "Health check of the service: http://ADDRESS:PORT/PATH, tcp://ADDRESS:PORT or command:/PATH ARGUMENTS."
@@ -42,7 +41,7 @@ def make_type_property_lookup(session: Session, type_name: str) -> Callable[[str
     returned function always returns None.
     """
     try:
-        shown = session.fetch(TypeView, "resource-types", type_name)
+        shown = session.call(api.SHOW_TYPE(type_name))
     except Refused:
         from quorate.node.daemon.resource_types import InstalledTypes
 
@@ -63,7 +62,7 @@ def make_resource_property_lookup(session: Session, name: str) -> Callable[[str]
     If the resource does not exist, the returned function always returns None.
     """
     try:
-        current = session.fetch(ResourceView, "resources", name)
+        current = session.call(api.SHOW_RESOURCE(name))
     except Refused:
         return lambda _: None  # the request that sets the properties reports this error together with all other errors
     return make_type_property_lookup(session, current.type)

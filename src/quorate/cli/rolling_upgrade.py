@@ -15,6 +15,7 @@ from quorate.client.errors import CallFailed
 from quorate.model.base import LocalValue
 from quorate.model.problems import Refused, error
 from quorate.model.text.formatting import join_names
+from quorate.schema import api
 from quorate.schema.nodes import DrainRequest, ResumeRequest
 from quorate.schema.objects import ClusterStatus, NodeView
 from quorate.schema.previews import Preview
@@ -53,7 +54,7 @@ class RollingUpgrade(LocalValue):
 
     def order(self) -> list[NodeView]:
         """Return the nodes in upgrade order. The coordinator goes last, so that leadership changes only once."""
-        status = self.session.fetch(ClusterStatus, "cluster")
+        status = self.session.call(api.SHOW_CLUSTER())
         return sorted(status.nodes, key=lambda node: (node.name == status.coordinator, node.number))
 
     def upgrade(self, node: NodeView) -> None:
@@ -65,12 +66,12 @@ class RollingUpgrade(LocalValue):
         if self.then == "continue":
             self._upgrade_in_place(node.name)
             return
-        previous = self.session.fetch(NodeView, "nodes", node.name).incarnation
+        previous = self.session.call(api.SHOW_NODE(node.name)).incarnation
         if self.reboot:
             self._reboot(node)
         else:
             self.say(f"{node.name}: its groups move away, and it restarts")
-            self.session.change("POST", "nodes", node.name, "restart")
+            self.session.change(api.RESTART_NODE(node.name))
         self._wait(node.name, "it is not up again", lambda: has_node_restarted(self.session, node.name, previous))
         if self.reboot:
             self._resume(node.name)
@@ -80,7 +81,7 @@ class RollingUpgrade(LocalValue):
         """Upgrade a node while its groups keep running. Raise Refused if the upgrade does not complete."""
         self.say(f"{name}: continues with the installed version; its groups run on")
         self.session.wait_s, began_s = self.timeout_s, time.monotonic()
-        changed = self.session.change("POST", "nodes", name, "upgrade")
+        changed = self.session.change(api.UPGRADE_NODE(name))
         if changed.outcome != "done":
             why = "; ".join(problem.what for problem in changed.problems) or "it is still trying"
             raise _aborted_error(name, why, began_s)
@@ -90,8 +91,8 @@ class RollingUpgrade(LocalValue):
         why = list[str]()
 
         def is_ready() -> bool:
-            status = self.session.fetch(ClusterStatus, "cluster")
-            loss = self.session.fetch(Preview, "what-if", "node-loss", name)
+            status = self.session.call(api.SHOW_CLUSTER())
+            loss = self.session.call(api.PREVIEW_NODE_LOSS(name))
             why[:] = [] if self.accepts_outage else upgrade_blockers(status, loss, name)
             return not why
 
@@ -103,7 +104,7 @@ class RollingUpgrade(LocalValue):
 
     def _reboot(self, node: NodeView) -> None:
         self.say(f"{node.name}: its groups move away")
-        drained = self.session.change("POST", "nodes", node.name, "drain", body=DrainRequest())
+        drained = self.session.change(api.DRAIN_NODE(node.name, body=DrainRequest()))
         try:
             if not self.accepts_outage:
                 self._wait(node.name, "its groups stay", lambda: not self._groups_on(node.name))
@@ -115,7 +116,7 @@ class RollingUpgrade(LocalValue):
         subprocess.run(self._argv(node, self.reboot), check=False)
 
     def _groups_on(self, name: str) -> tuple[str, ...]:
-        return self.session.fetch(NodeView, "nodes", name).groups
+        return self.session.call(api.SHOW_NODE(name)).groups
 
     def _run(self, node: NodeView, command: str) -> None:
         words = self._argv(node, command)
@@ -132,7 +133,7 @@ class RollingUpgrade(LocalValue):
         return [word.replace("{node}", node.name).replace("{address}", address) for word in shlex.split(command)]
 
     def _resume(self, name: str) -> None:
-        self.session.change("POST", "nodes", name, "resume", body=ResumeRequest())
+        self.session.change(api.RESUME_NODE(name, body=ResumeRequest()))
 
     def _wait(self, name: str, what: str, condition: Callable[[], bool], why: Callable[[], str] = str) -> None:
         """Poll until `condition` is true. Raise Refused on timeout."""

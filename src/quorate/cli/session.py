@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import functools
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Concatenate, NoReturn, ParamSpec, TypeVar
 
@@ -26,6 +26,7 @@ from quorate.model.problems import Problem, Refused, Severity, build_capped_prob
 from quorate.node.config.paths import FilePaths
 from quorate.output.page import Page
 from quorate.output.views import to_page
+from quorate.schema.api_operation import ApiRequest
 from quorate.schema.changes import ChangeResponse
 
 P = ParamSpec("P")
@@ -69,32 +70,14 @@ class Session:
             self.warns_if_outdated = False
             print_problem(replace(outdated, severity=Severity.WARNING))
 
-    def fetch(self, response_type: type[V], *path: str, query: dict[str, str] | None = None) -> V:
-        """Send a GET request to the API route `path` (after `/v1`), and return the decoded response."""
-        return self.cluster.fetch(response_type, *path, query=query)
+    def call(self, request: ApiRequest[V], *, timeout_s: float | None = None) -> V:
+        """Send a request that has no dry run, and return the response."""
+        return self.cluster.call(request, timeout_s=timeout_s)
 
-    def change(
-        self,
-        method: str,
-        *path: str,
-        body: Value | Mapping[str, object] | None = None,
-        query: dict[str, str] | None = None,
-        preview: bool = False,
-        **flags: bool,
-    ) -> ChangeResponse:
-        """Send a request that modifies the cluster. With --wait, return when it has taken effect.
-
-        `flags` are boolean query parameters.
-        """
-        parameters = {**(query or {}), **{name: "true" for name, value in flags.items() if value}}
+    def change(self, request: ApiRequest[ChangeResponse], *, dry_run: bool = False) -> ChangeResponse:
+        """Send a request that modifies the cluster. With --wait, return when it has taken effect."""
         return self.cluster.change(
-            method,
-            *path,
-            body=body,
-            query=parameters,
-            reason=self.reason,
-            preview=preview or self.preview,
-            wait_s=self.wait_s,
+            request, reason=self.reason, dry_run=dry_run or self.preview, wait_s=self.wait_s
         ).response
 
     def mark_read_only(self, condition: str, *names: str) -> None:

@@ -12,6 +12,7 @@ import os
 import tarfile
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
 
@@ -20,31 +21,25 @@ from quorate.client.errors import CallFailed
 from quorate.model.base import MutableState, Value, encode_all_fields
 from quorate.model.problems import Refused
 from quorate.model.text.formatting import pluralize
-from quorate.schema.alerts import AlertList, AlertReceiverList
-from quorate.schema.changes import OperationList
-from quorate.schema.checks import CheckList
-from quorate.schema.history import PastChanges
-from quorate.schema.incidents import IncidentList
-from quorate.schema.networks import HeartbeatPathMatrix
-from quorate.schema.objects import ClusterStatus, ResourceList
-from quorate.schema.properties import PropertyList
-from quorate.schema.quorum import QuorumView
-from quorate.schema.support import LogChunk, LogRequest, MachineDescription
+from quorate.schema import api
+from quorate.schema.api_operation import ApiOperation, NoInput
+from quorate.schema.objects import ClusterStatus
+from quorate.schema.support import LogRequest
 
 T = TypeVar("T")
 
-COLLECTED_API_PATHS: Final[tuple[tuple[str, type[Value]], ...]] = (
-    ("cluster", ClusterStatus),
-    ("resources", ResourceList),
-    ("quorum", QuorumView),
-    ("paths", HeartbeatPathMatrix),
-    ("properties", PropertyList),
-    ("incidents", IncidentList),
-    ("history", PastChanges),
-    ("operations", OperationList),
-    ("checks", CheckList),
-    ("alerts", AlertList),
-    ("alert-receivers", AlertReceiverList),
+COLLECTED_OPERATIONS: Final[tuple[ApiOperation[NoInput, Value], ...]] = (
+    api.SHOW_CLUSTER,
+    api.LIST_RESOURCES,
+    api.SHOW_QUORUM,
+    api.LIST_PATHS,
+    api.LIST_PROPERTIES,
+    api.LIST_INCIDENTS,
+    api.LIST_HISTORY,
+    api.LIST_OPERATIONS,
+    api.LIST_CHECKS,
+    api.LIST_ALERTS,
+    api.LIST_ALERT_RECEIVERS,
 )
 
 
@@ -66,12 +61,13 @@ class SupportArchive(MutableState):
 
     def collect(self) -> None:
         """Fetch diagnostics from the cluster and all nodes. Failed requests are recorded in `missing`."""
-        for name, kind in COLLECTED_API_PATHS:
+        for operation in COLLECTED_OPERATIONS:
+            name = operation.path.rpartition("/")[2]
             self.report(f"asking for {name}")
-            if (answer := self._try(name, lambda name=name, kind=kind: self.cluster.fetch(kind, name))) is None:  # type: ignore[misc]
+            if (answer := self._try(name, partial(self.cluster.call, operation()))) is None:
                 continue
             self.files[f"cluster/{name}.json"] = encode_all_fields(answer)
-        status = self.cluster.fetch(ClusterStatus, "cluster")
+        status = self.cluster.call(api.SHOW_CLUSTER())
         for number, node in enumerate(status.nodes):
             self.report(f"asking {node.name}, {number + 1} of {len(status.nodes)}")
             self._try(node.name, lambda node=node: self._collect_node(node.name, len(status.nodes)))  # type: ignore[misc]
@@ -87,7 +83,7 @@ class SupportArchive(MutableState):
 
     def _collect_node(self, node: str, nodes: int) -> None:
         began_s = now_s()
-        machine = self.cluster.request(MachineDescription, "GET", "nodes", node, "machine")
+        machine = self.cluster.call(api.DESCRIBE_MACHINE(node))
         self.clock_offsets_s[node] = machine.time_s - (began_s + now_s()) / 2
         for name, text in machine.facts.items():
             self.files[f"{node}/{name}"] = text.encode()
@@ -95,9 +91,7 @@ class SupportArchive(MutableState):
         parts: dict[str, list[bytes]] = {name: [] for name in ends}
         while left > 0 and any(ends.values()):
             for name in [name for name, end in ends.items() if end]:
-                part = self.cluster.request(
-                    LogChunk, "POST", "nodes", node, "log", body=LogRequest(name=name, end=ends[name])
-                )
+                part = self.cluster.call(api.READ_NODE_LOG(node, body=LogRequest(name=name, end=ends[name])))
                 content = gzip.decompress(part.text)
                 parts[name].insert(0, content)
                 left -= len(part.text)

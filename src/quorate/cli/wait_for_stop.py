@@ -15,8 +15,8 @@ from quorate.client import CallFailed, NoConnection
 from quorate.model.base import replace
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import is_locked
+from quorate.schema import api
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.objects import NodeView, WhoAmI
 
 POLL_INTERVAL_S: Final = 0.2
 
@@ -34,7 +34,7 @@ def poll_then_exit(session: Session, changed: ChangeResponse, done: str, has_end
 def has_node_stopped(session: Session, *, here: bool) -> bool:
     """Return True if the session's node has stopped. `here` is True if that node is on this machine."""
     try:
-        session.fetch(WhoAmI, "me")
+        session.call(api.WHO_AM_I())
     except CallFailed as problem:
         return error_proves_stopped(problem, here=here)
     return False
@@ -43,7 +43,7 @@ def has_node_stopped(session: Session, *, here: bool) -> bool:
 def has_node_restarted(session: Session, name: str, previous: str) -> bool:
     """Return True if the node is up again, with an incarnation id that differs from `previous`."""
     try:
-        node = session.fetch(NodeView, "nodes", name)
+        node = session.call(api.SHOW_NODE(name))
     except CallFailed:  # the responding node may be the one that restarts
         return False
     return node.incarnation != previous and node.state in {"up", "paused", "draining"}

@@ -1,7 +1,7 @@
 """The Python client: connect to a cluster through any of its nodes, then read, watch and change it.
 
     with open_cluster("alpha") as cluster:
-        cluster.move_group("web", to="node2").wait()
+        cluster.groups.move("web", to="node2").wait()
 
 The responses are values of `quorate.schema`. `client.errors` lists the exceptions.
 """
@@ -10,10 +10,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.client.async_cluster import AsyncCluster, AsyncPendingChange
-from quorate.client.cluster import Cluster, PendingChange
+from quorate.client.changes import Pending
+from quorate.client.cluster import AsyncCluster, Cluster
 from quorate.client.endpoints import find_cluster_endpoints
 from quorate.client.errors import CallFailed, ChangeFailed, NoConnection, NotFinished, OutcomeUnknown, Unavailable
+from quorate.client.modes import Async, Blocking
 from quorate.model.problems import Refused
 
 __all__ = [
@@ -30,6 +31,9 @@ __all__ = [
     "Unavailable",
     "open_cluster",
 ]
+
+PendingChange = Pending[Blocking]
+AsyncPendingChange = Pending[Async]
 
 DEFAULT_RETRY_PERIOD_S: Final = 10.0
 

@@ -1,90 +1,88 @@
-"""The blocking client, for programs without asyncio.
-
-Each method wraps the coroutine of the same name in `client.async_cluster`, which has the documentation. No event loop
-is needed, because the coroutines use blocking I/O here and never suspend.
-"""
+"""The two clients: `Cluster` for programs without asyncio, and `AsyncCluster`. Both have the same methods."""
 
 from __future__ import annotations
 
-import functools
-from collections.abc import Callable, Collection, Coroutine, Generator, Iterable
+from collections.abc import AsyncGenerator, Callable, Collection, Iterable
 from types import TracebackType
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Self, Unpack
 
-from quorate.client.async_cluster import DEFAULT_WAIT_TIMEOUT_S, AsyncCluster, AsyncPendingChange
+from quorate.client.changes import Options, Pending
 from quorate.client.connection import Connection
 from quorate.client.endpoints import Endpoint
+from quorate.client.methods.access import Tokens, Users
+from quorate.client.methods.configuration import Config, History
+from quorate.client.methods.groups import Groups, GroupSets
+from quorate.client.methods.infrastructure import FenceDevices, Networks, Quorum
+from quorate.client.methods.monitoring import Alerts, Drills, Incidents, WhatIf
+from quorate.client.methods.nodes import Checks, FaultDomains, Nodes
+from quorate.client.methods.resources import Resources, ResourceTypes
+from quorate.client.methods.whole_cluster import WholeCluster
+from quorate.client.modes import Async, Blocking, M, method, run_blocking, stream_method
 from quorate.client.transports import BlockingTransport
 from quorate.model.problems import Problem
+from quorate.schema.api_operation import ApiRequest, ResponseT_co
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.events import Event
-from quorate.schema.previews import Preview
-
-P = ParamSpec("P")
-R = TypeVar("R")
 
 
-def _run(work: Coroutine[Any, Any, R]) -> R:
-    """Return the result of a coroutine that never suspends."""
-    try:
-        work.send(None)
-    except StopIteration as end:
-        result: R = end.value
-        return result
-    raise RuntimeError("a coroutine of the client has suspended in a program without asyncio")
+class _Client(WholeCluster[M]):
+    def __init__(self, connection: Connection) -> None:
+        super().__init__(connection)
+        self.groups = Groups[M](connection)
+        self.resources = Resources[M](connection)
+        self.resource_types = ResourceTypes[M](connection)
+        self.group_sets = GroupSets[M](connection)
+        self.nodes = Nodes[M](connection)
+        self.checks = Checks[M](connection)
+        self.fault_domains = FaultDomains[M](connection)
+        self.quorum = Quorum[M](connection)
+        self.networks = Networks[M](connection)
+        self.fence = FenceDevices[M](connection)
+        self.config = Config[M](connection)
+        self.history = History[M](connection)
+        self.alerts = Alerts[M](connection)
+        self.incidents = Incidents[M](connection)
+        self.drills = Drills[M](connection)
+        self.what_if = WhatIf[M](connection)
+        self.users = Users[M](connection)
+        self.tokens = Tokens[M](connection)
 
+    @stream_method
+    def watch(
+        self, *, kinds: Collection[str] = (), after: str = "", idle_s: float | None = None, reconnects: bool = True
+    ) -> AsyncGenerator[Event]:
+        """Yield events as they happen, like `quorate events --follow`.
 
-def _blocking(
-    method: Callable[Concatenate[AsyncCluster, P], Coroutine[Any, Any, R]],
-) -> Callable[Concatenate[Cluster, P], R]:
+        An event of the kind `reconnected` means that events may have been missed: reread the objects that you need.
+        Without `after`, the first event is always of this kind.
 
-    @functools.wraps(method)
-    def run(self: Cluster, /, *args: P.args, **kwargs: P.kwargs) -> R:
-        return _run(method(self._cluster, *args, **kwargs))
-
-    return run
-
-
-def _blocking_change(
-    method: Callable[Concatenate[AsyncCluster, P], Coroutine[Any, Any, AsyncPendingChange]],
-) -> Callable[Concatenate[Cluster, P], PendingChange]:
-
-    @functools.wraps(method)
-    def run(self: Cluster, /, *args: P.args, **kwargs: P.kwargs) -> PendingChange:
-        return PendingChange(_run(method(self._cluster, *args, **kwargs)))
-
-    return run
-
-
-class PendingChange:
-    """A change that the cluster has accepted, but that may not have taken effect yet."""
-
-    def __init__(self, change: AsyncPendingChange) -> None:
-        self._change = change
-
-    @property
-    def response(self) -> ChangeResponse:
-        """The cluster's latest response about this change."""
-        return self._change.response
-
-    @property
-    def preview(self) -> Preview:
-        """The steps that the change would take. Raise ValueError if the change was not a dry run."""
-        return self._change.preview
-
-    def wait(self, timeout_s: float = DEFAULT_WAIT_TIMEOUT_S) -> ChangeResponse:
-        """Wait until the change has taken effect.
-
-        `AsyncPendingChange.wait` describes the timeout and the exceptions.
+        `kinds` selects kinds of events. `after` is the id of an event after which to resume. With `idle_s`, the watch
+        ends when no event has come for that many seconds. If `reconnects` is False, it ends with the connection.
         """
-        return _run(self._change.wait(timeout_s))
+        return self._connection.events(after, kinds, idle_s, reconnects=reconnects)
+
+    @method
+    async def call(self, request: ApiRequest[ResponseT_co], *, timeout_s: float | None = None) -> ResponseT_co:
+        """Send a request that you built with an operation of `quorate.schema.api`, and return the whole response.
+
+        `timeout_s` replaces the operation's timeout, in seconds. For a change, use `change`, which can retry it.
+        """
+        return await self._connection.send(request, timeout_s=timeout_s)
+
+    @method
+    async def change(self, request: ApiRequest[ChangeResponse], **options: Unpack[Options]) -> Pending[M]:
+        """Send a change that you built with an operation of `quorate.schema.api`."""
+        return await self._change(request, options)
 
 
-class Cluster:
+class AsyncCluster(_Client[Async]):
+    """An asyncio client for a cluster. It has the methods of `Cluster` as coroutines."""
+
+
+class Cluster(_Client[Blocking]):
     """A blocking client for a cluster. Use it as a context manager, or call `close` at the end.
 
-    The client can connect through any node. With `async with`, you get an `AsyncCluster` instead, whose methods are
-    coroutines.
+    The client can connect through any node. With `async with`, you get an `AsyncCluster` instead.
 
     Every method can raise Refused or CallFailed. The subclass of CallFailed tells whether anything was changed.
     """
@@ -103,11 +101,10 @@ class Cluster:
         self._on_outdated = on_outdated
         self._endpoints = tuple(endpoints)
         self._retry_for_s = retry_for_s
-        self._connection = Connection(self._endpoints, BlockingTransport, retry_for_s, on_outdated)
-        self._cluster = AsyncCluster(self._connection)
+        super().__init__(Connection(self._endpoints, BlockingTransport, retry_for_s, on_outdated))
 
     def __enter__(self) -> Self:
-        _run(self._connection.open())
+        run_blocking(self._connection.open())
         return self
 
     def __exit__(
@@ -118,53 +115,15 @@ class Cluster:
     async def __aenter__(self) -> AsyncCluster:
         from quorate.client.async_transport import AsyncTransport
 
-        self._connection = Connection(self._endpoints, AsyncTransport, self._retry_for_s, self._on_outdated)
-        await self._connection.open()
-        return AsyncCluster(self._connection)
+        self._async_connection = Connection(self._endpoints, AsyncTransport, self._retry_for_s, self._on_outdated)
+        await self._async_connection.open()
+        return AsyncCluster(self._async_connection)
 
     async def __aexit__(
         self, kind: type[BaseException] | None, problem: BaseException | None, trace: TracebackType | None
     ) -> None:
-        await self._connection.close()
+        await self._async_connection.close()
 
     def close(self) -> None:
         """Close the connection to the cluster permanently."""
-        _run(self._connection.close())
-
-    status = _blocking(AsyncCluster.status)
-    nodes = _blocking(AsyncCluster.nodes)
-    checks = _blocking(AsyncCluster.checks)
-    groups = _blocking(AsyncCluster.groups)
-    group = _blocking(AsyncCluster.group)
-    resources = _blocking(AsyncCluster.resources)
-    history = _blocking(AsyncCluster.history)
-    incidents = _blocking(AsyncCluster.incidents)
-    explain_group = _blocking(AsyncCluster.explain_group)
-    start_group = _blocking_change(AsyncCluster.start_group)
-    stop_group = _blocking_change(AsyncCluster.stop_group)
-    move_group = _blocking_change(AsyncCluster.move_group)
-    drain_node = _blocking_change(AsyncCluster.drain_node)
-    resume_node = _blocking_change(AsyncCluster.resume_node)
-    register_type = _blocking_change(AsyncCluster.register_type)
-    unregister_type = _blocking_change(AsyncCluster.unregister_type)
-    fetch = _blocking(AsyncCluster.fetch)
-    change = _blocking_change(AsyncCluster.change)
-    request = _blocking(AsyncCluster.request)
-
-    def watch(
-        self, *, kinds: Collection[str] = (), after: str = "", idle_s: float | None = None, reconnects: bool = True
-    ) -> Generator[Event]:
-        """Yield events as they happen. `AsyncCluster.watch` describes the parameters.
-
-        If `reconnects` is False, the watch ends when the connection is lost.
-        """
-        events = self._connection.events(after, kinds, idle_s, reconnects=reconnects)
-
-        async def next_event() -> Event | None:
-            return await anext(events, None)
-
-        try:
-            while (event := _run(next_event())) is not None:
-                yield event
-        finally:
-            _run(events.aclose())
+        run_blocking(self._connection.close())

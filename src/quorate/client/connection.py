@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable
 from contextlib import aclosing, asynccontextmanager
 from datetime import UTC, datetime
 from typing import Final, TypeVar
@@ -19,22 +19,17 @@ from quorate.adapters.contexts import ClientContext, write_context
 from quorate.client.endpoints import Endpoint, context_endpoints, no_connection_problem
 from quorate.client.errors import CallFailed, NoConnection, OutcomeUnknown, Unavailable
 from quorate.client.responses import Response, decode_response, raise_for_status
-from quorate.client.transports import NodeTransport, Request, TransportError
-from quorate.model.base import CorruptData, MutableState, Value, decode, encode, field, replace
+from quorate.client.transports import BlockingTransport, NodeTransport, Request, TransportError
+from quorate.model.base import CorruptData, MutableState, Value, decode, field, replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
-from quorate.model.problems import Problem, error
+from quorate.model.problems import Problem, Refused, error
+from quorate.schema import api
+from quorate.schema.api_operation import RESPONSE_TIMEOUT_S, ApiRequest
 from quorate.schema.events import Event
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import CertificateRenewalRequest, IssuedCertificate
 
 V = TypeVar("V", bound=Value)
-
-RESPONSE_TIMEOUT_S: Final = 20.0
-"""The timeout for a response, in seconds. If the caller has the cluster wait for an operation, that time is added."""
-
-FORECAST_TIMEOUT_S: Final = 180.0
-"""The timeout for a forecast, in seconds. A forecast simulates every loss, which takes half a minute for 64 nodes
-with 10,000 groups."""
 
 FIRST_RESPONSE_TIMEOUT_S: Final = 5.0
 """The timeout for a node's first response, in seconds, if there is another node to try."""
@@ -116,6 +111,7 @@ class Connection:
         self._on_outdated = on_outdated
         self._endpoints = list(endpoints)
         self._link_type = link_type
+        self.is_blocking = link_type is BlockingTransport
         self._retry_for_s = retry_for_s
         self._node: _NodeConnection | None = None
         self._was_open = False
@@ -144,25 +140,18 @@ class Connection:
         return create_change_id(node.time_s + time.monotonic() - node.responded_s, os.urandom(ULID_RANDOM_BYTES))
 
     async def send(
-        self,
-        method: str,
-        path: str,
-        kind: type[V],
-        *,
-        query: Mapping[str, str] | None = None,
-        body: Value | Mapping[str, object] | None = None,
-        timeout_s: float = RESPONSE_TIMEOUT_S,
-        is_idempotent: bool = False,
-        changes: bool = True,
-        retry_for_s: float | None = None,
+        self, asked: ApiRequest[V], *, timeout_s: float | None = None, retry_for_s: float | None = None
     ) -> V:
         """Send a request, and return the decoded response. May raise Refused or CallFailed.
 
-        `changes` is False for a read-only request. If the response is lost, the request is resent only if it is
-        read-only or `is_idempotent` is True.
+        If the response is lost, the request is resent only if it changes nothing or has an idempotency key.
         """
-        content = encode(body) if body is not None else None
-        request = Request(method=method, path=path, query=query or {}, content=content, timeout_s=timeout_s)
+        operation, query = asked.operation, asked.query
+        if "{name}" in operation.path and not asked.name:  # the path would mean something else
+            raise Refused([error("name_empty", where="name", path=asked.path.removeprefix("/v1/"))])
+        changes = operation.method != "GET" and not query.keys() & {"preview", "follow"}
+        is_idempotent = "change_id" in query and changes
+        request = _http_request(asked, timeout_s or operation.timeout_s + float(query.get("wait_s", 0)))
         attempts = _RetryState(self._retry_for_s if retry_for_s is None else retry_for_s)
         while True:
             node = await self._acquire(attempts)
@@ -191,7 +180,7 @@ class Connection:
                     raise
                 attempts.add(problem)
             else:
-                return decode_response(response, kind)
+                return decode_response(response, operation.response_type)
             await self._release(node)
             attempts.avoided.append(node)
 
@@ -203,9 +192,7 @@ class Connection:
         Without `after`, yield a `reconnected` event, and then all new events. If the connection is lost, resume the
         stream only if `reconnects` is True. With `idle_s`, stop when no event has come for that many seconds.
         """
-        query = {"kinds": ",".join(kinds)} if kinds else {}
-        if idle_s is not None:
-            query["idle_s"] = f"{idle_s:g}"
+        stream = _http_request(api.WATCH_EVENTS(kinds=",".join(kinds), idle_s=idle_s), STREAM_READ_TIMEOUT_S)
         sent_id = after = after or UNKNOWN_EVENT_ID
         while not self._is_closed:
             try:
@@ -215,10 +202,7 @@ class Connection:
                     raise
                 await self._link_type.pause(RECONNECT_DELAY_S)
                 continue
-            headers = {"last-event-id": after}
-            request = Request(
-                method="GET", path="/v1/events", query=query, headers=headers, timeout_s=STREAM_READ_TIMEOUT_S
-            )
+            request = replace(stream, headers={"last-event-id": after})
             try:
                 async with self._using(node), aclosing(node.link.lines(request)) as lines:
                     async for line in lines:
@@ -276,7 +260,7 @@ class Connection:
                 continue
             link = self._link_type(endpoint)
             try:
-                response = await link.send(Request(method="GET", path="/v1/me", timeout_s=timeout_s))
+                response = await link.send(_http_request(api.WHO_AM_I(), timeout_s))
                 me = _who_am_i(response, endpoint)
                 if me.node not in names:
                     await self._update_endpoints(endpoint, me, link)
@@ -297,10 +281,9 @@ class Connection:
     async def _update_endpoints(self, endpoint: Endpoint, me: WhoAmI, link: NodeTransport) -> None:
         """Update the saved node addresses from the response `me`, and make `endpoint` the first one to try."""
 
-        async def post(path: str, body: Value) -> bytes:
+        async def post(request: ApiRequest[Value]) -> bytes:
             try:
-                request = Request(method="POST", path=path, content=encode(body), timeout_s=RESPONSE_TIMEOUT_S)
-                return (await link.send(request)).content
+                return (await link.send(_http_request(request, RESPONSE_TIMEOUT_S))).content
             except TransportError as loss:
                 raise OSError(str(loss)) from loss
 
@@ -331,6 +314,12 @@ class Connection:
         node.is_released = True
 
 
+def _http_request(asked: ApiRequest[Value], timeout_s: float) -> Request:
+    return Request(
+        method=asked.operation.method, path=asked.path, query=asked.query, content=asked.content, timeout_s=timeout_s
+    )
+
+
 def _who_am_i(response: Response, endpoint: Endpoint) -> WhoAmI:
     """Decode a node's response to `GET /v1/me`, which identifies the user.
 
@@ -346,7 +335,7 @@ def _who_am_i(response: Response, endpoint: Endpoint) -> WhoAmI:
 # context gets the new ones. The user's certificate is renewed before it expires, with the same key. A failed renewal is
 # harmless, because the next command tries again.
 async def _renew_context(
-    endpoint: Endpoint, me: WhoAmI, post: Callable[[str, Value], Awaitable[bytes]]
+    endpoint: Endpoint, me: WhoAmI, post: Callable[[ApiRequest[Value]], Awaitable[bytes]]
 ) -> ClientContext | None:
     """Update the node addresses, public keys and client certificate in the user's saved connection settings.
 
@@ -374,14 +363,14 @@ async def _renew_context(
 
 
 async def _with_new_certificate(
-    context: ClientContext, post: Callable[[str, Value], Awaitable[bytes]]
+    context: ClientContext, post: Callable[[ApiRequest[Value]], Awaitable[bytes]]
 ) -> ClientContext:
     """Return the client context with a renewed certificate. Raise CorruptData or OSError on failure."""
     from quorate.adapters import pki
 
     request = pki.create_csr(context.key.encode(), "user").decode()
     issued = decode(
-        await post("/v1/me/certificate", CertificateRenewalRequest(certificate_request=request)),
+        await post(api.RENEW_OWN_CERTIFICATE(body=CertificateRenewalRequest(certificate_request=request))),
         IssuedCertificate,
         "response",
     )

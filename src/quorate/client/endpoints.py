@@ -14,7 +14,7 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
-from urllib.parse import quote, urlsplit
+from urllib.parse import urlsplit
 
 from quorate.adapters.contexts import CONTEXT_ENV_VAR, ClientContext, contexts_directory, load_contexts
 from quorate.certificates import TIME_FORMAT, parse_certificate
@@ -129,16 +129,6 @@ def _parse_endpoint(text: str) -> Endpoint:
     if chosen not in contexts:
         raise NoConnection([error("no_credentials", where="endpoint", endpoint=url, directory=contexts_directory())])
     return Endpoint(url, context=contexts[chosen], context_directory=contexts_directory() / chosen)
-
-
-def api_path(*parts: str) -> str:
-    """Build the path of a REST API route, with the names of objects URL-quoted.
-
-    Raise Refused if a name is empty, because the path would then mean something else.
-    """
-    if not all(parts):
-        raise Refused([error("name_empty", where="name", path="/".join(parts))])
-    return "/v1/" + "/".join(quote(part, safe="") for part in parts)
 
 
 def no_connection_problem(why: str, endpoints: list[Endpoint], unknown: str = "") -> Problem:

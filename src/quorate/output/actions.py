@@ -12,12 +12,15 @@ from typing import Final, Literal
 
 from quorate.model.base import LocalValue
 from quorate.model.text.formatting import format_duration_ms, pluralize
+from quorate.schema import api
+from quorate.schema.api_operation import ApiOperation, ApiRequest
+from quorate.schema.changes import ChangeResponse
+from quorate.schema.groups import MaintenanceRequest, MoveRequest
+from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest, ResumeRequest
 from quorate.schema.previews import PredictedStepView, Preview
 
 ObjectKind = Literal["groups", "nodes", "resources"]
-Role = Literal["operator", "administrator"]
 Form = Mapping[str, str]
-_IGNORE_LOCKED: Final = {"ignore_locked": "true"}
 OVERRIDE_FIELD: Final = "override"
 """The name of the form field that forces an action past a safety check."""
 
@@ -36,37 +39,26 @@ class Action(LocalValue):
 
     title: str
     """The button's label, such as `Stop {}`. The object's name replaces `{}`."""
+    request: Callable[[str, Form], ApiRequest[ChangeResponse]]
+    """Returns the API request, given the object's name and the form."""
     note: str = ""
     """Additional information for the user."""
     choices: Callable[[tuple[str, ...]], tuple[ChoiceField, ...]] = lambda _: ()
     """Returns the dialog's fields, given the cluster's other nodes."""
-    body: Callable[[Form], dict[str, object]] = lambda _: {}
-    """Returns the request body. The form also holds the object's name, as `object`."""
     options: Callable[[Form], tuple[str, ...]] = lambda _: ()
     """Returns the options of the equivalent command."""
-    query: Mapping[str, str] = {}
-    """The query parameters of the request."""
     command: str = ""
     """The command's name, with its flag, if it differs from the action's."""
-    route: str = ""
-    """The last segment of the API path, if it differs from the action's name."""
     waits: bool = True
     """True if the command supports `--wait`."""
     needs_reason: bool = False
     """True if the cluster rejects the action without a reason."""
-    role: Role = "operator"
-    """The role that the action requires."""
-    method: str = "POST"
     deletes_object: bool = False
     """True if the action deletes the object."""
     is_irreversible: bool = False
     """True if the action is irreversible, so the user must type the object's name to confirm."""
-    runs_on_named_node: bool = False
-    """True if only the named node can execute the action."""
     override: str = ""
     """The CLI option that forces the action past a safety check."""
-    override_query: Mapping[str, str] = {}
-    """The query parameters that are equivalent to `override`."""
     opposite: str = ""
     """The action that undoes this one."""
     is_in_menus: bool = True
@@ -78,6 +70,10 @@ class Action(LocalValue):
     def menu_label(self) -> str:
         """Return the label in the object's menu."""
         return self.short_label or self.title.replace(" {}", "").removesuffix(" of")
+
+
+def _overrides(form: Form) -> bool:
+    return bool(form.get(OVERRIDE_FIELD))
 
 
 def _target(words: str) -> Callable[[tuple[str, ...]], tuple[ChoiceField, ...]]:
@@ -94,12 +90,12 @@ _QUEUE: Final = ChoiceField(
 )
 
 
-def _maintenance(what: str) -> Action:
+def _maintenance(what: str, operation: ApiOperation[MaintenanceRequest, ChangeResponse]) -> Action:
     return Action(
         "Begin the maintenance of {}",
+        lambda name, form: operation(name, body=MaintenanceRequest(for_s=int(form.get("for_s") or 0))),
         f"The cluster does not react to failures of {what} until the maintenance ends.",
         lambda _: (_HOURS,),
-        lambda form: {"on": True, "for_s": int(form.get("for_s") or 0)},
         lambda form: ("--for", f"{int(form['for_s']) // 3600}h") if int(form.get("for_s") or 0) else (),
         waits=False,
         needs_reason=True,
@@ -107,14 +103,13 @@ def _maintenance(what: str) -> Action:
     )
 
 
-def _end_of_maintenance(what: str) -> Action:
+def _end_of_maintenance(what: str, operation: ApiOperation[MaintenanceRequest, ChangeResponse]) -> Action:
     return Action(
         "End the maintenance of {}",
+        lambda name, _: operation(name, body=MaintenanceRequest(on=False)),
         f"The cluster reacts to failures of {what} again.",
-        body=lambda _: {"on": False},
         options=lambda _: ("--off",),
         command="maintenance",
-        route="maintenance",
         waits=False,
     )
 
@@ -122,60 +117,78 @@ def _end_of_maintenance(what: str) -> Action:
 ACTIONS: Final[Mapping[tuple[ObjectKind, str], Action]] = {
     ("groups", "move"): Action(
         "Move {}",
+        lambda name, form: api.MOVE_GROUP(
+            name,
+            body=MoveRequest(to=form.get("to", ""), queue=form.get("queue") == "yes"),
+            ignore_locked=_overrides(form),
+        ),
         choices=lambda nodes: (*_target("Move the group to")(nodes), _QUEUE),
-        body=lambda form: {"to": form.get("to", ""), "queue": form.get("queue") == "yes"},
         options=lambda form: (
             *(("--to", form["to"]) if form.get("to") else ()),
             *(("--queue",) if form.get("queue") == "yes" else ()),
         ),
         override="--ignore-locked",
-        override_query=_IGNORE_LOCKED,
     ),
-    ("groups", "start"): Action("Start {}", override="--ignore-locked", override_query=_IGNORE_LOCKED, opposite="stop"),
+    ("groups", "start"): Action(
+        "Start {}",
+        lambda name, form: api.START_GROUP(name, ignore_locked=_overrides(form)),
+        override="--ignore-locked",
+        opposite="stop",
+    ),
     ("groups", "accept-loss"): Action(
         "Let {} continue without missing replicas",
+        lambda name, _: api.START_GROUP(name, accept_loss=True),
         "All changes are lost that only the missing replicas have.",
-        query={"accept_loss": "true"},
         options=lambda _: ("--accept-loss",),
         command="start",
-        route="start",
         is_irreversible=True,
         is_in_menus=False,
     ),
     ("groups", "stop"): Action(
         "Stop {}",
+        lambda name, form: api.STOP_GROUP(name, ignore_locked=_overrides(form)),
         "The group stays offline until somebody starts it again.",
         override="--ignore-locked",
-        override_query=_IGNORE_LOCKED,
         opposite="start",
     ),
-    ("groups", "restart"): Action("Restart {}", override="--ignore-locked", override_query=_IGNORE_LOCKED),
-    ("groups", "maintenance"): _maintenance("this group"),
-    ("groups", "end-maintenance"): _end_of_maintenance("this group"),
-    ("groups", "cancel-move"): Action("Cancel the move of {}", command="move --cancel"),
+    ("groups", "restart"): Action(
+        "Restart {}",
+        lambda name, form: api.RESTART_GROUP(name, ignore_locked=_overrides(form)),
+        override="--ignore-locked",
+    ),
+    ("groups", "maintenance"): _maintenance("this group", api.SET_GROUP_MAINTENANCE),
+    ("groups", "end-maintenance"): _end_of_maintenance("this group", api.SET_GROUP_MAINTENANCE),
+    ("groups", "cancel-move"): Action(
+        "Cancel the move of {}", lambda name, _: api.CANCEL_MOVE(name), command="move --cancel"
+    ),
     ("groups", "destroy"): Action(
         "Destroy {}",
+        lambda name, _: api.DESTROY_GROUP(name),
         "The group goes offline, and is deleted with all its resources.",
         options=lambda _: ("--yes",),
         command="delete --stop",
-        role="administrator",
         waits=False,
         deletes_object=True,
         is_irreversible=True,
     ),
     ("nodes", "drain"): Action(
         "Drain {}",
+        lambda name, form: api.DRAIN_NODE(name, body=DrainRequest(target=form.get("to", ""))),
         "The node gets no new groups until you resume it. It keeps its vote.",
         _target("Move its groups to"),
-        lambda form: {"target": form.get("to", "")},
         lambda form: ("--to", form["to"]) if form.get("to") else (),
         opposite="resume",
     ),
     ("nodes", "pause"): Action(
-        "Pause {}", "The node keeps its groups, and gets no new ones.", waits=False, opposite="resume"
+        "Pause {}",
+        lambda name, _: api.PAUSE_NODE(name),
+        "The node keeps its groups, and gets no new ones.",
+        waits=False,
+        opposite="resume",
     ),
     ("nodes", "resume"): Action(
         "Resume {}",
+        lambda name, form: api.RESUME_NODE(name, body=ResumeRequest(failback=form.get("failback") or "policy")),
         choices=lambda _: (
             ChoiceField(
                 "failback",
@@ -183,79 +196,82 @@ ACTIONS: Final[Mapping[tuple[ObjectKind, str], Action]] = {
                 (("policy", "return if their settings say so"), ("immediate", "return now")),
             ),
         ),
-        body=lambda form: {"failback": form.get("failback") or "policy"},
         options=lambda form: ("--failback", form["failback"]) if form.get("failback", "policy") != "policy" else (),
         waits=False,
     ),
-    ("nodes", "maintenance"): _maintenance("this node"),
-    ("nodes", "end-maintenance"): _end_of_maintenance("this node"),
+    ("nodes", "maintenance"): _maintenance("this node", api.SET_NODE_MAINTENANCE),
+    ("nodes", "end-maintenance"): _end_of_maintenance("this node", api.SET_NODE_MAINTENANCE),
     ("nodes", "stop"): Action(
         "Stop {}",
+        lambda name, _: api.STOP_NODE(name),
         "The node moves its groups away and leaves the cluster until it starts again.",
-        runs_on_named_node=True,
     ),
     ("nodes", "restart"): Action(
-        "Restart {}", "The node moves its groups away, stops, and starts again.", runs_on_named_node=True
+        "Restart {}", lambda name, _: api.RESTART_NODE(name), "The node moves its groups away, stops, and starts again."
     ),
     ("nodes", "clear-quarantine"): Action(
         "End the quarantine of {}",
+        lambda name, _: api.CLEAR_QUARANTINE(name),
         "The node can join again, although it has failed too often.",
         command="resume --from-quarantine",
         waits=False,
     ),
     ("nodes", "confirm-off"): Action(
         "Confirm that {} is off",
+        lambda name, _: api.CONFIRM_OFF(name, body=ConfirmPowerOffRequest(name=name)),
         "Its groups start on other nodes immediately. If the machine still runs, they run twice, and data can be "
         "destroyed. So look at the machine, or pull its plug.",
-        body=lambda form: {"name": form.get("object", "")},
         short_label="Confirm that it is off",
         waits=False,
         is_irreversible=True,
     ),
     ("nodes", "fence"): Action(
         "Fence {}",
+        lambda name, _: api.FENCE_NODE(name),
         "Its fence device powers off the node immediately, as in a power loss. For a planned stop, use Stop.",
-        role="administrator",
         waits=False,
         is_irreversible=True,
     ),
     ("nodes", "evict"): Action(
         "Evict {}",
+        lambda name, form: api.EVICT_NODE(name, body=EvictRequest(force=_overrides(form))),
         "The node leaves the cluster permanently. To come back, it must join again.",
-        body=lambda form: {"force": bool(form.get(OVERRIDE_FIELD))},
         override="--force",
-        role="administrator",
         deletes_object=True,
         is_irreversible=True,
     ),
     ("resources", "start"): Action(
-        "Start {}", override="--ignore-locked", override_query=_IGNORE_LOCKED, opposite="stop"
+        "Start {}",
+        lambda name, form: api.START_RESOURCE(name, ignore_locked=_overrides(form)),
+        override="--ignore-locked",
+        opposite="stop",
     ),
     ("resources", "stop"): Action(
         "Stop {}",
+        lambda name, form: api.STOP_RESOURCE(name, ignore_locked=_overrides(form)),
         "Resources that depend on it go offline first.",
         override="--ignore-locked",
-        override_query=_IGNORE_LOCKED,
         opposite="start",
     ),
     ("resources", "restart"): Action(
         "Restart {}",
+        lambda name, form: api.RESTART_RESOURCE(name, ignore_locked=_overrides(form)),
         "Resources that depend on it restart, too.",
         override="--ignore-locked",
-        override_query=_IGNORE_LOCKED,
     ),
     ("resources", "fail"): Action(
-        "Simulate a failure of {}", "The cluster reacts as if the resource had failed.", waits=False
+        "Simulate a failure of {}",
+        lambda name, _: api.FAIL_RESOURCE(name),
+        "The cluster reacts as if the resource had failed.",
+        waits=False,
     ),
-    ("resources", "maintenance"): _maintenance("this resource"),
-    ("resources", "end-maintenance"): _end_of_maintenance("this resource"),
+    ("resources", "maintenance"): _maintenance("this resource", api.SET_RESOURCE_MAINTENANCE),
+    ("resources", "end-maintenance"): _end_of_maintenance("this resource", api.SET_RESOURCE_MAINTENANCE),
     ("resources", "delete"): Action(
         "Delete {}",
+        lambda name, form: api.DELETE_RESOURCE(name, drop_dependencies=_overrides(form)),
         "The resource must be offline.",
         override="--force",
-        override_query={"drop_dependencies": "true"},
-        role="administrator",
-        method="DELETE",
         waits=False,
         deletes_object=True,
     ),
@@ -267,12 +283,6 @@ def menu_actions(kind: ObjectKind) -> tuple[tuple[str, str], ...]:
     return tuple(
         (verb, action.menu_label) for (own, verb), action in ACTIONS.items() if own == kind and action.is_in_menus
     )
-
-
-def action_path(kind: ObjectKind, name: str, verb: str) -> tuple[str, ...]:
-    """Return the segments of the action's API path, after `/v1`."""
-    action = ACTIONS[kind, verb]
-    return (kind, name) if action.method == "DELETE" else (kind, name, action.route or verb)
 
 
 def command_line(kind: ObjectKind, name: str, verb: str, action: Action, form: Form) -> str:

@@ -104,7 +104,8 @@ class ApiRequest(LocalValue, Generic[ResponseT_co]):
 
     operation: ApiOperation[Any, ResponseT_co]
     name: str = ""
-    body: Value | None = None
+    body: Value | Mapping[str, object] | None = None
+    """A mapping is for JSON that a user wrote, which only the cluster validates."""
     query: Mapping[str, str] = {}
 
     @property
@@ -127,9 +128,10 @@ class ApiRequest(LocalValue, Generic[ResponseT_co]):
         return replace(self, query={**self.query, **given})
 
     def in_batch(self: ApiRequest[ChangeResponse]) -> ChangeRequest:
-        """Return the request as one change of a batch. A batch has one query for all its changes."""
-        assert not self.query, "give the query parameters with the batch"
-        body = {} if self.body is None else to_builtins_with_defaults(self.body)
+        """Return the request as one change of a batch. Raise ValueError if it has query parameters."""
+        if self.query:
+            raise ValueError(f"a change in a batch cannot have query parameters: {', '.join(self.query)}")
+        body = to_builtins_with_defaults(self.body or {})
         return ChangeRequest(method=self.operation.method, path=self.path, body=body)
 
 

@@ -30,11 +30,12 @@ class NameList(Value, frozen=True, kw_only=True):
     networks: tuple[NamedObject, ...] = ()
     devices: tuple[NamedObject, ...] = ()
     receivers: tuple[NamedObject, ...] = ()
+    checks: tuple[NamedObject, ...] = ()
     types: tuple[str, ...] = ()
 
     def all(self) -> list[str]:
         """Return the names in the list. A resource with a unique name is also listed without its group."""
-        found = (*self.nodes, *self.groups, *self.networks, *self.devices, *self.receivers)
+        found = (*self.nodes, *self.groups, *self.networks, *self.devices, *self.receivers, *self.checks)
         counts = Counter(one.name.casefold() for one in self.resources)
         resources = [full_name(one.group, one.name) for one in self.resources]
         resources += [one.name for one in self.resources if counts[one.name.casefold()] == 1]

@@ -11,7 +11,7 @@ import contextlib
 import re
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Final
+from typing import Final, Unpack
 from urllib.parse import quote
 
 from starlette.applications import Starlette
@@ -21,22 +21,16 @@ from starlette.responses import PlainTextResponse, RedirectResponse, Response, S
 from starlette.routing import Mount
 from starlette.staticfiles import StaticFiles
 
-from quorate.model.history.changes import PastChangeView
 from quorate.output.changes import change_entry
 from quorate.output.checks import checks_table
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.incidents import incident_page as incident_text
 from quorate.output.render import plain_lines
 from quorate.runtime.routes import Route
-from quorate.schema.checks import CheckList
-from quorate.schema.dependencies import GroupDependencies, OfflineImpactView
-from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
-from quorate.schema.fencing import FenceDeviceList
+from quorate.schema import api
+from quorate.schema.api_operation import Query
 from quorate.schema.history import PastChanges
-from quorate.schema.incidents import IncidentList, IncidentView
-from quorate.schema.networks import HeartbeatPathMatrix
-from quorate.schema.objects import GroupView, InterfaceList, NodeView, PlacementOptionsList, ResourceView, WhoAmI
-from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse
+from quorate.schema.objects import GroupView, ResourceView
 from quorate.schema.support import ResourceLog
 from quorate.web.change_pages import ChangePages
 from quorate.web.daemon_client import DaemonClient, RequestFailed, history_or_empty, response_or_none
@@ -203,15 +197,11 @@ class Console:
         summary = await self._renderer.summary(session)
         names = intentionally_stopped_groups(summary.status)
 
-        async def history(**query: str) -> PastChanges:
-            return await history_or_empty(self._views.read(session, summary.me, "/v1/history", PastChanges, **query))
+        async def history(**query: Unpack[Query]) -> PastChanges:
+            return await history_or_empty(self._views.read(session, summary.me, api.LIST_HISTORY(**query)))
 
-        changes, *found = await asyncio.gather(history(limit="6"), *(history(object=name) for name in names))
-        last = (
-            await self._views.read(session, summary.me, "/v1/incidents/last", IncidentView)
-            if summary.incidents
-            else None
-        )
+        changes, *found = await asyncio.gather(history(limit=6), *(history(object=name) for name in names))
+        last = await self._views.read(session, summary.me, api.SHOW_INCIDENT("last")) if summary.incidents else None
         content = overview_page(summary, last, changes, dict(zip(names, found, strict=True)))
         panels = await asyncio.gather(
             *(self._problem_panel(session, summary, group) for group in problem_groups(summary))
@@ -221,9 +211,8 @@ class Console:
         )
 
     async def _problem_panel(self, session: str, summary: ClusterSummary, group: GroupView) -> ProblemPanel | None:
-        path = f"/v1/groups/{quote(group.name)}/explanation"
         try:
-            found = await self._daemon.read(session, path, GroupExplanation)
+            found = await self._daemon.read(session, api.EXPLAIN_GROUP(group.name))
         except RequestFailed:
             return None
         log = await _log_tail(self._daemon, session, summary, find_failed_resource(group.resources))
@@ -232,7 +221,7 @@ class Console:
     async def _groups(self, request: Request, session: str) -> Response:
         summary, asked = await self._renderer.summary(session), request.query_params
         places = (
-            await self._views.read(session, summary.me, "/v1/places", PlacementOptionsList)
+            await self._views.read(session, summary.me, api.LIST_CANDIDATE_NODES())
             if has_node_columns(summary)
             else None
         )
@@ -244,14 +233,13 @@ class Console:
 
     async def _group(self, request: Request, session: str) -> Response:
         name = request.path_params["name"].partition("@")[0]  # a group's page also shows its instances
-        path = f"/v1/groups/{quote(name)}"
         summary, group, found, dependencies, changes, incidents = await asyncio.gather(
             self._renderer.summary(session),
-            self._daemon.read(session, path, GroupView),
-            self._daemon.read(session, f"{path}/explanation", GroupExplanation),
-            self._daemon.read(session, f"{path}/dependencies", GroupDependencies),
-            self._daemon.history(session, limit="6", object=name),
-            self._daemon.read(session, "/v1/incidents", IncidentList, group=name, limit="6"),
+            self._daemon.read(session, api.SHOW_GROUP(name)),
+            self._daemon.read(session, api.EXPLAIN_GROUP(name)),
+            self._daemon.read(session, api.SHOW_GROUP_DEPENDENCIES(name)),
+            self._daemon.history(session, limit=6, about=name),
+            self._daemon.read(session, api.LIST_INCIDENTS(group=name, limit=6)),
         )
         log = await _log_tail(self._daemon, session, summary, find_failed_resource(group.resources))
         content = group_page(summary, group, found, dependencies, changes, incidents, log)
@@ -260,22 +248,21 @@ class Console:
 
     async def _resource(self, request: Request, session: str) -> Response:
         name = re.sub("@[^/]*", "", request.path_params["name"])
-        path = f"/v1/resources/{quote(name, safe='')}"
         summary, resource, found, impact, changes = await asyncio.gather(
             self._renderer.summary(session),
-            self._daemon.read(session, path, ResourceView),
-            self._daemon.read(session, f"{path}/explanation", ResourceExplanation),
-            self._daemon.read(session, f"{path}/impact", OfflineImpactView),
-            self._daemon.history(session, limit="6", object=name),
+            self._daemon.read(session, api.SHOW_RESOURCE(name)),
+            self._daemon.read(session, api.EXPLAIN_RESOURCE(name)),
+            self._daemon.read(session, api.SHOW_OFFLINE_IMPACT(name)),
+            self._daemon.history(session, limit=6, about=name),
         )
         log = await _log_tail(self._daemon, session, summary, find_failed_resource((resource,)))
         content = resource_page(summary, resource, found, impact, changes, log)
         return self._renderer.show("resource.html", session, summary, "groups", content=content)
 
     async def _log(self, request: Request, session: str) -> Response:
-        path = f"/v1/resources/{quote(request.path_params['name'], safe='')}"
+        name = request.path_params["name"]
         summary, resource = await asyncio.gather(
-            self._renderer.summary(session), self._daemon.read(session, path, ResourceView)
+            self._renderer.summary(session), self._daemon.read(session, api.SHOW_RESOURCE(name))
         )
         log = log_excerpt(summary.clock, resource, await _read_log(self._daemon, session, resource))
         return self._renderer.show("log.html", session, summary, "groups", resource=resource, log=log)
@@ -304,20 +291,19 @@ class Console:
     async def _nodes(self, request: Request, session: str) -> Response:
         del request
         summary = await self._renderer.summary(session)
-        found = await response_or_none(self._daemon.read(session, "/v1/checks", CheckList))
+        found = await response_or_none(self._daemon.read(session, api.LIST_CHECKS()))
         checks = checks_table(found).rows if found is not None else ()
         return self._renderer.show("nodes.html", session, summary, "nodes", content=node_rows(summary), checks=checks)
 
     async def _node(self, request: Request, session: str) -> Response:
         name = request.path_params["name"]
-        path = f"/v1/nodes/{quote(name)}"
         summary, node, found, interfaces, devices, changes = await asyncio.gather(
             self._renderer.summary(session),
-            self._daemon.read(session, path, NodeView),
-            self._daemon.read(session, f"{path}/explanation", NodeExplanation),
-            self._daemon.read(session, "/v1/interfaces", InterfaceList),
-            self._daemon.read(session, "/v1/fence", FenceDeviceList),
-            self._daemon.history(session, limit="6", object=name),
+            self._daemon.read(session, api.SHOW_NODE(name)),
+            self._daemon.read(session, api.EXPLAIN_NODE(name)),
+            self._daemon.read(session, api.LIST_INTERFACES()),
+            self._daemon.read(session, api.LIST_FENCE_DEVICES()),
+            self._daemon.history(session, limit=6, about=name),
         )
         content = node_page(summary, node, found, interfaces, devices, changes)
         return self._renderer.show("node.html", session, summary, "nodes", content=content)
@@ -325,9 +311,11 @@ class Console:
     async def _changes(self, request: Request, session: str) -> Response:
         asked = request.query_params
         about = asked.get("object", "")
-        query = {name: value for name in ("object", "text", CURSOR_PARAMETER) if (value := asked.get(name))}
+        text, after = asked.get("text", ""), asked.get(CURSOR_PARAMETER, "")
         summary = await self._renderer.summary(session)
-        reading = self._daemon.read(session, "/v1/history", PastChanges, limit=str(MAX_ROWS_PER_PAGE + 1), **query)
+        reading = self._daemon.read(
+            session, api.LIST_HISTORY(limit=MAX_ROWS_PER_PAGE + 1, object=about, text=text, after=after)
+        )
         changes = await (
             history_or_empty(reading) if summary.is_stale else reading
         )  # without a majority, the page says so
@@ -341,13 +329,13 @@ class Console:
             content=tuple(change_entry(summary.clock, change) for change in page),
             total=changes.total,
             about=about,
-            text=asked.get("text", ""),
+            text=text,
             links=page_links("/changes", asked.multi_items(), last),
         )
 
     async def _networks(self, request: Request, session: str) -> Response:
         summary, paths = await asyncio.gather(
-            self._renderer.summary(session), self._daemon.read(session, "/v1/paths", HeartbeatPathMatrix)
+            self._renderer.summary(session), self._daemon.read(session, api.LIST_PATHS())
         )
         content = networks_page(summary, paths, request.query_params)
         return self._renderer.show("networks.html", session, summary, "networks", content=content)
@@ -355,12 +343,10 @@ class Console:
     async def _quorum(self, request: Request, session: str) -> Response:
         without = request.query_params.getlist("without")
         summary, found = await asyncio.gather(
-            self._renderer.summary(session), self._daemon.read(session, "/v1/quorum", QuorumView)
+            self._renderer.summary(session), self._daemon.read(session, api.SHOW_QUORUM())
         )
         asked = (
-            await self._daemon.read(session, "/v1/quorum/would-hold", QuorumWhatIfResponse, without=",".join(without))
-            if without
-            else None
+            await self._daemon.read(session, api.CHECK_QUORUM_WITHOUT(without=",".join(without))) if without else None
         )
         return self._renderer.show("quorum.html", session, summary, "quorum", content=quorum_page(found, asked))
 
@@ -373,14 +359,13 @@ class Console:
 
     async def _incident_report(self, request: Request, session: str) -> Response:
         name = request.path_params["id"]
-        found = await self._daemon.read(session, f"/v1/incidents/{quote(name)}", IncidentView)
+        found = await self._daemon.read(session, api.SHOW_INCIDENT(name))
         headers = {"content-disposition": f'attachment; filename="incident-{quote(name)}.txt"'}
         return PlainTextResponse("\n".join(plain_lines(incident_text(found))) + "\n", headers=headers)
 
     async def _past_change(self, request: Request, session: str) -> Response:
-        path = f"/v1/history/{quote(request.path_params['id'])}"
         summary, found = await asyncio.gather(
-            self._renderer.summary(session), self._daemon.read(session, path, PastChangeView)
+            self._renderer.summary(session), self._daemon.read(session, api.SHOW_CHANGE(request.path_params["id"]))
         )
         return self._renderer.show(
             "past-change.html",
@@ -394,7 +379,7 @@ class Console:
 
     async def _follow(self, request: Request, session: str) -> Response:
         del request
-        await self._daemon.read(session, "/v1/me", WhoAmI)
+        await self._daemon.read(session, api.WHO_AM_I())
         return StreamingResponse(self._live.follow(session, self._status.record_change), media_type="text/event-stream")
 
     async def _more(self, request: Request, session: str) -> Response:
@@ -410,8 +395,7 @@ async def _read_log(
     daemon: DaemonClient, session: str, resource: ResourceView, lines: int = MAX_LOG_PAGE_LINES
 ) -> ResourceLog:
     """Return a resource's newest log lines. May raise RequestFailed."""
-    path = f"/v1/resources/{quote(resource.full_name, safe='')}/log"
-    return await daemon.read(session, path, ResourceLog, limit=str(lines))
+    return await daemon.read(session, api.READ_RESOURCE_LOG(resource.full_name, limit=lines))
 
 
 async def _log_tail(

@@ -11,15 +11,13 @@ from urllib.parse import quote
 from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 
-from quorate.model.history.changes import PastChangeView
 from quorate.model.problems import Problem, error
-from quorate.schema.alerts import AlertReceiverView
-from quorate.schema.fencing import FenceDeviceView
-from quorate.schema.incidents import IncidentView
-from quorate.schema.objects import ResourceView
-from quorate.schema.properties import PropertyList, PropertyView
-from quorate.schema.resource_types import TypeList, TypeView
-from quorate.schema.users import UserList
+from quorate.schema import api
+from quorate.schema.api_operation import ApiOperation, NoInput
+from quorate.schema.changes import ChangeResponse
+from quorate.schema.incidents import NewIncidentNote
+from quorate.schema.properties import PropertyView
+from quorate.schema.resource_types import TypeView
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.dialogs import DialogHandler
 from quorate.web.pages.access import device_dialog, password_dialog
@@ -65,9 +63,8 @@ class ChangePages:
 
     async def revert(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that reverts a change from the configuration history, or apply the revert."""
-        path = f"/v1/history/{quote(request.path_params['id'])}"
         summary, past = await asyncio.gather(
-            self._renderer.summary(session), self._daemon.read(session, path, PastChangeView)
+            self._renderer.summary(session), self._daemon.read(session, api.SHOW_CHANGE(request.path_params["id"]))
         )
         return await self._dialogs.respond(session, summary, revert_dialog(request.url.path, past, form), form)
 
@@ -84,7 +81,7 @@ class ChangePages:
     async def add_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that adds a resource to a group, or create the resource."""
         summary, types = await asyncio.gather(
-            self._renderer.summary(session), self._daemon.read(session, "/v1/resource-types", TypeList)
+            self._renderer.summary(session), self._daemon.read(session, api.LIST_TYPES())
         )
         chosen = await self._type(session, form.get("type", "").strip())
         dialog = new_resource_dialog(request.url.path, request.path_params["group"], types.types, chosen, form)
@@ -95,7 +92,7 @@ class ChangePages:
         name = request.path_params["name"]
         summary, resource, common = await asyncio.gather(
             self._renderer.summary(session),
-            self._daemon.read(session, f"/v1/resources/{quote(name, safe='')}", ResourceView),
+            self._daemon.read(session, api.SHOW_RESOURCE(name)),
             self.settings_of(session, "resource", name),
         )
         chosen = await self._type(session, resource.type)
@@ -106,19 +103,19 @@ class ChangePages:
         if not name:
             return None
         with contextlib.suppress(RequestFailed):
-            return await self._daemon.read(session, f"/v1/resource-types/{quote(name, safe='')}", TypeView)
+            return await self._daemon.read(session, api.SHOW_TYPE(name))
         return None
 
     async def end_session(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that ends a user's session, or end the session."""
         return await self._removal_dialog(
-            request, session, form, "End session {}", "DELETE", ("sessions",), ("user", "revoke", "--session"), "/users"
+            request, session, form, "End session {}", api.END_SESSION, ("user", "revoke", "--session"), "/users"
         )
 
     async def revoke_token(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that revokes a join token, or revoke the token."""
         return await self._removal_dialog(
-            request, session, form, "Revoke token {}", "POST", ("tokens", "revoke"), ("token", "revoke")
+            request, session, form, "Revoke token {}", api.REVOKE_TOKEN, ("token", "revoke")
         )
 
     async def start_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
@@ -132,7 +129,7 @@ class ChangePages:
     async def stop_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that stops a failover drill, or stop the drill."""
         return await self._removal_dialog(
-            request, session, form, "Stop drill {}", "POST", ("drills", "stop"), ("drill", "stop"), "/drills"
+            request, session, form, "Stop drill {}", api.STOP_DRILL, ("drill", "stop"), "/drills"
         )
 
     async def add_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
@@ -142,39 +139,41 @@ class ChangePages:
 
     async def change_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog for changing an alert receiver, or apply the change."""
-        path = f"/v1/alert-receivers/{quote(request.path_params['id'], safe='')}"
         summary, receiver = await asyncio.gather(
-            self._renderer.summary(session), self._daemon.read(session, path, AlertReceiverView)
+            self._renderer.summary(session),
+            self._daemon.read(session, api.SHOW_ALERT_RECEIVER(request.path_params["id"])),
         )
         return await self._dialogs.respond(
-            session, summary, change_receiver_dialog(request.url.path, path, receiver, form), form
+            session, summary, change_receiver_dialog(request.url.path, receiver, form), form
         )
 
     async def delete_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that deletes an alert receiver, or delete the receiver."""
-        argv, path = ("alert", "delete"), ("alert-receivers",)
-        return await self._removal_dialog(request, session, form, "Delete receiver {}", "DELETE", path, argv, "/alerts")
+        argv = ("alert", "delete")
+        return await self._removal_dialog(
+            request, session, form, "Delete receiver {}", api.DELETE_ALERT_RECEIVER, argv, "/alerts"
+        )
 
     async def set_password(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that adds a user or changes a user's password and role, or save the user."""
         name, role = request.path_params.get("id", ""), "viewer"
         if name:
-            users = (await self._daemon.read(session, "/v1/users", UserList)).users
+            users = (await self._daemon.read(session, api.LIST_USERS())).users
             role = next((one.role for one in users if one.name == name and one.access == "password"), role)
         dialog = password_dialog(request.url.path, name, role, form)
         return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
 
     async def revoke_user(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that revokes a user's access, or revoke it."""
-        path, argv = ("users", "revoke"), ("user", "revoke")
+        argv = ("user", "revoke")
         return await self._removal_dialog(
-            request, session, form, "Revoke the access of {}", "POST", path, argv, "/users"
+            request, session, form, "Revoke the access of {}", api.REVOKE_USER, argv, "/users"
         )
 
     async def set_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that adds or changes a fence device, or save the device."""
-        summary, name = await self._renderer.summary(session), quote(request.path_params.get("id", ""), safe="")
-        current = await self._daemon.read(session, f"/v1/fence/{name}", FenceDeviceView) if name else None
+        summary, name = await self._renderer.summary(session), request.path_params.get("id", "")
+        current = await self._daemon.read(session, api.SHOW_FENCE_DEVICE(name)) if name else None
         dialog = device_dialog(request.url.path, (node.name for node in summary.status.nodes), current, form)
         return await self._dialogs.respond(session, summary, dialog, form)
 
@@ -182,7 +181,7 @@ class ChangePages:
         """Show the dialog that deletes a fence device, or delete the device."""
         argv = ("fence", "delete")
         return await self._removal_dialog(
-            request, session, form, "Delete fence device {}", "DELETE", ("fence",), argv, "/fencing"
+            request, session, form, "Delete fence device {}", api.DELETE_FENCE_DEVICE, argv, "/fencing"
         )
 
     async def run_cluster_action(self, request: Request, session: str, form: dict[str, str]) -> Response:
@@ -198,8 +197,7 @@ class ChangePages:
         session: str,
         form: dict[str, str],
         title: str,
-        method: str,
-        path: tuple[str, ...],
+        operation: ApiOperation[NoInput, ChangeResponse],
         command: tuple[str, ...],
         back: str = "/settings",
     ) -> Response:
@@ -207,13 +205,11 @@ class ChangePages:
         dialog = Dialog(
             title=title,
             name=name,
-            method=method,
-            path="/".join(("/v1", path[0], quote(name), *path[1:])),
+            request=operation(name),
             url_path=request.url.path,
             return_path=back,
             command=shlex.join(("quorate", *command, name)),
             section="settings",
-            role="administrator",
         )
         return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
 
@@ -243,18 +239,18 @@ class ChangePages:
 
     async def incident(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show an incident, or add a note to it. A rejected note stays in the form."""
-        path, problems = f"/v1/incidents/{quote(request.path_params['id'])}", tuple[Problem, ...]()
+        name, problems = request.path_params["id"], tuple[Problem, ...]()
         text = form.get("text", "").replace("\r\n", "\n")
         if form.get("do") == "it":
             try:
-                await self._daemon.change(session, "POST", f"{path}/notes", {"text": text})
-                return RedirectResponse(path.removeprefix("/v1"), 303)
+                await self._daemon.change(session, api.ADD_INCIDENT_NOTE(name, body=NewIncidentNote(text=text)))
+                return RedirectResponse(f"/incidents/{quote(name)}", 303)
             except RequestFailed as refused:
                 problems = refused.problems
         summary, found, changes = await asyncio.gather(
             self._renderer.summary(session),
-            self._daemon.read(session, path, IncidentView),
-            self._daemon.history(session, limit="200"),
+            self._daemon.read(session, api.SHOW_INCIDENT(name)),
+            self._daemon.history(session, limit=200),
         )
         content = incident_page(summary, found, changes)
         return self._renderer.show(
@@ -269,8 +265,7 @@ class ChangePages:
 
     async def settings_of(self, session: str, kind: str, name: str) -> tuple[PropertyView, ...]:
         """Return an object's properties. For the cluster, `name` is empty."""
-        query = {"kind": kind} | ({"object": name} if name else {})
-        found = await self._daemon.read(session, "/v1/properties", PropertyList, **query)
+        found = await self._daemon.read(session, api.LIST_PROPERTIES(kind=kind, object=name))
         return found.objects[0].properties
 
     def not_found(self, request: Request) -> Response:

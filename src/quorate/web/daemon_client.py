@@ -6,24 +6,20 @@ The console cannot use `quorate.client`, which serves one user per connection an
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Mapping
+from collections.abc import AsyncIterator, Awaitable
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self, TypeVar
-from urllib.parse import quote
 
-from quorate.model.base import Value, decode, encode
+from quorate.model.base import Value, decode
 from quorate.model.problems import Problem, error
 from quorate.runtime.http_clients import HttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse
-from quorate.schema.alerts import AlertTestResult
-from quorate.schema.changes import ChangeResponse
+from quorate.schema import api, internal_api
+from quorate.schema.api_operation import ApiRequest
 from quorate.schema.events import StoreChange
 from quorate.schema.history import PastChanges
-from quorate.schema.preflight import ResourcePreflightResponse, preflight_request
 from quorate.schema.problems import ProblemDocument
-from quorate.schema.resources import NewResource
-from quorate.schema.tokens import NewTokenResponse, TokenRequest
 from quorate.schema.users import SignInRequest, SignInResponse
 
 REQUEST_TIMEOUT_S: Final = 20.0
@@ -36,7 +32,6 @@ IDLE_CONNECTION_TIMEOUT_S: Final = 2.0
 """An idle connection is not reused after this time, because the daemon will soon close it."""
 MAX_RESPONSE_BYTES: Final = 64 << 20
 DAEMON_URL: Final = "http://service"
-SIGN_IN_PATH: Final = "/v1/sign-in"
 V = TypeVar("V", bound=Value)
 
 
@@ -64,44 +59,26 @@ class DaemonClient:
     ) -> None:
         await self._http.aclose()
 
-    async def read(self, session: str, path: str, kind: type[V], /, **query: str) -> V:
-        """Send a GET request and decode the response as `kind`. May raise RequestFailed."""
-        return decode(await self._send(session, "GET", path, query=query), kind, "response")
+    async def read(self, session: str, request: ApiRequest[V]) -> V:
+        """Send a request that changes nothing, and return the response. May raise RequestFailed."""
+        return decode(await self._send(session, request), request.operation.response_type, "response")
 
-    async def history(self, session: str, /, **query: str) -> PastChanges:
+    async def history(self, session: str, *, limit: int, about: str = "") -> PastChanges:
         """Return the configuration history, which is empty if the cluster database does not respond.
 
         Raises RequestFailed if the user lacks access.
         """
-        return await history_or_empty(self.read(session, "/v1/history", PastChanges, **query))
+        return await history_or_empty(self.read(session, api.LIST_HISTORY(limit=limit, object=about)))
 
-    async def change(
-        self, session: str, method: str, path: str, body: Mapping[str, object] | Value, /, **query: str
-    ) -> ChangeResponse:
+    async def change(self, session: str, request: ApiRequest[V]) -> V:
         """Send a request that modifies the cluster, or previews the modification. May raise RequestFailed."""
-        changes = query.get("preview") != "true"
-        response = await self._send(session, method, path, query=query, body=encode(body), changes=changes)
-        return decode(response, ChangeResponse, "response")
-
-    async def can_run(self, session: str, resource: NewResource) -> ResourcePreflightResponse:
-        """Run the preflight check for a new resource on its possible owners. May raise RequestFailed."""
-        response = await self._send(session, "POST", "/v1/can-run", body=encode(preflight_request(resource)))
-        return decode(response, ResourcePreflightResponse, "response")
-
-    async def send_test(self, session: str, receiver: str) -> AlertTestResult:
-        """Send a test message from this node to an alert receiver. May raise RequestFailed."""
-        response = await self._send(session, "POST", f"/v1/alert-receivers/{quote(receiver, safe='')}/test")
-        return decode(response, AlertTestResult, "response")
-
-    async def create_token(self, session: str) -> NewTokenResponse:
-        """Create a join token for one machine. May raise RequestFailed."""
-        response = await self._send(session, "POST", "/v1/tokens", body=encode(TokenRequest()), changes=True)
-        return decode(response, NewTokenResponse, "response")
+        response = await self._send(session, request, changes="preview" not in request.query)
+        return decode(response, request.operation.response_type, "response")
 
     async def changes(self, session: str) -> AsyncIterator[StoreChange | None]:
         """Yield None once connected, then each change in the cluster database. May raise RequestFailed."""
         headers = {"authorization": f"Bearer {session}"}
-        url = f"{DAEMON_URL}/v1/events?changes=true"
+        url = f"{DAEMON_URL}{api.WATCH_EVENTS.path}?changes=true"
         request = HttpRequest(
             "GET", url, timeout_s=EVENT_STREAM_TIMEOUT_S, max_bytes=MAX_RESPONSE_BYTES, headers=headers
         )
@@ -118,34 +95,25 @@ class DaemonClient:
 
     async def sign_in(self, request: SignInRequest) -> SignInResponse:
         """Start a session. May raise RequestFailed."""
-        return decode(await self._send("", "POST", SIGN_IN_PATH, body=encode(request)), SignInResponse, "response")
+        return await self.read("", internal_api.SIGN_IN(body=request))
 
     async def sign_out(self, session: str) -> None:
         """End a session. May raise RequestFailed."""
-        await self._send(session, "DELETE", SIGN_IN_PATH)
+        await self._send(session, internal_api.SIGN_OUT())
 
-    async def _send(
-        self,
-        session: str,
-        method: str,
-        path: str,
-        *,
-        query: Mapping[str, str] | None = None,
-        body: bytes | None = None,
-        changes: bool = False,
-    ) -> bytes:
+    async def _send(self, session: str, request: ApiRequest[Value], *, changes: bool = False) -> bytes:
         headers = {"authorization": f"Bearer {session}"} if session else {}
-        request = HttpRequest(
-            method,
-            DAEMON_URL + path,
+        sent = HttpRequest(
+            request.operation.method,
+            DAEMON_URL + request.path,
             timeout_s=REQUEST_TIMEOUT_S,
             max_bytes=MAX_RESPONSE_BYTES,
-            query=query,
+            query=request.query,
             headers=headers,
-            body=body,
+            body=request.content,
         )
         try:
-            response = await self._http.send(request)
+            response = await self._http.send(sent)
         except NoResponse as problem:
             if changes and problem.was_sent:
                 lost = error("response_lost", receiver="the daemon of this node", problem=problem)

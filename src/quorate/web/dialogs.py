@@ -6,23 +6,21 @@ Every dialog shows the options, the predicted effects, a field for the user's re
 from __future__ import annotations
 
 import contextlib
-import functools
 import os
 import shlex
 from collections.abc import Mapping
 from collections.abc import Set as AbstractSet
 from typing import Final, Protocol
-from urllib.parse import quote
 
 from starlette.responses import RedirectResponse, Response
 
 from quorate.model.base import replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
-from quorate.model.history.changes import PastChangeView
 from quorate.model.problems import Problem, error
 from quorate.model.resources.node_overrides import OVERRIDE_SEPARATOR
 from quorate.output.actions import action_effects
 from quorate.output.cluster_summary import ClusterSummary
+from quorate.schema import api
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.previews import Preview
 from quorate.web.daemon_client import DaemonClient, RequestFailed
@@ -31,7 +29,7 @@ from quorate.web.results import FlashMessageStore, OperationResult
 
 WAIT_BEFORE_REDIRECT_S: Final = 1.0
 """How long to wait for a change, so that a quick one has taken effect when the next page appears."""
-PENDING_CHANGE_TIMEOUT_S: Final = "15"
+PENDING_CHANGE_TIMEOUT_S: Final = 15.0
 ROLES: Final = ("viewer", "operator", "administrator")
 
 
@@ -54,7 +52,7 @@ class DialogHandler:
     async def respond(self, session: str, summary: ClusterSummary, dialog: Dialog, form: Mapping[str, str]) -> Response:
         """Show the dialog, or commit its change if the user has seen the preview and confirmed it."""
         problems, has_changed = tuple[Problem, ...](), False
-        query = {**dialog.query, "reason": form.get("reason", "")}
+        reason = form.get("reason", "")
         if dialog.problems:
             return self._page(session, summary, dialog, form, None, dialog.problems, (), has_changed=False)
         if form.get("do") == "it":
@@ -62,7 +60,9 @@ class DialogHandler:
                 problems = (error("name_not_typed", where="typed_name", name=dialog.typed_name),)
             else:
                 try:
-                    await self._commit(session, summary.me.time_s, dialog, seen=form.get("seen") or "none", query=query)
+                    await self._commit(
+                        session, summary.me.time_s, dialog, seen=form.get("seen") or "none", reason=reason
+                    )
                 except RequestFailed as refused:
                     has_changed = any(problem.code == "preview_outdated" for problem in refused.problems)
                     problems = () if has_changed else refused.problems
@@ -70,10 +70,10 @@ class DialogHandler:
                     return RedirectResponse(dialog.return_path, 303)
         preview, warnings = None, tuple[Problem, ...]()
         try:
-            handle = await self._preview(session, dialog, query)
+            handle = await self._preview(session, dialog, reason)
             preview, warnings = handle.preview, handle.warnings
             if dialog.fenced_node and preview is not None:
-                loss = await self._daemon.read(session, f"/v1/what-if/node-loss/{quote(dialog.fenced_node)}", Preview)
+                loss = await self._daemon.read(session, api.PREVIEW_NODE_LOSS(dialog.fenced_node))
                 preview = replace(loss, digest=preview.digest, has_changes=True)
         except RequestFailed as refused:
             if _has_required_role(summary, dialog) or any(
@@ -82,43 +82,36 @@ class DialogHandler:
                 problems = problems or refused.problems  # otherwise the dialog itself says which role is needed
         return self._page(session, summary, dialog, form, preview, problems, warnings, has_changed=has_changed)
 
-    async def _preview(self, session: str, dialog: Dialog, query: Mapping[str, str]) -> ChangeResponse:
+    async def _preview(self, session: str, dialog: Dialog, reason: str) -> ChangeResponse:
         """Request a dry run of the dialog's change. Raises RequestFailed with all validation errors.
 
         If the user's `reason` text is too long, the API reports only that. A second request then finds the other
         errors.
         """
-        send = functools.partial(self._daemon.change, session, dialog.method, dialog.path, dialog.body, preview="true")
+        request = dialog.request.with_query(preview=True)
         try:
-            return await send(**query)
+            return await self._daemon.change(session, request.with_query(reason=reason))
         except RequestFailed as refused:
             if [problem.code for problem in refused.problems] != ["reason_too_long"]:
                 raise
             try:
-                await send(**{name: value for name, value in query.items() if name != "reason"})
+                await self._daemon.change(session, request)
             except RequestFailed as others:
                 raise RequestFailed(refused.status, (*refused.problems, *others.problems)) from refused
             raise
 
-    async def _commit(
-        self, session: str, time_s: float, dialog: Dialog, *, seen: str, query: Mapping[str, str]
-    ) -> None:
-        change_id = create_change_id(time_s, os.urandom(ULID_RANDOM_BYTES)) if dialog.has_change_id else ""
-        own = {"change_id": change_id} if change_id else {}
+    async def _commit(self, session: str, time_s: float, dialog: Dialog, *, seen: str, reason: str) -> None:
+        # The console cannot choose the id of a change that another node executes.
+        has_id = "change_id" in dialog.request.operation.query
+        change_id = create_change_id(time_s, os.urandom(ULID_RANDOM_BYTES)) if has_id else ""
+        request = dialog.request.with_query(change_id=change_id)
         made = await self._daemon.change(
-            session,
-            dialog.method,
-            dialog.path,
-            dialog.body,
-            wait_s=f"{self._wait_s:g}",
-            if_preview=seen,
-            **own,
-            **query,
+            session, request.with_query(wait_s=self._wait_s, if_preview=seen, reason=reason)
         )
         undo = dialog.undo
         if change_id and not undo:
             with contextlib.suppress(RequestFailed):  # nothing was written, or the history cannot be read now
-                past = await self._daemon.read(session, f"/v1/history/{change_id}", PastChangeView)
+                past = await self._daemon.read(session, api.SHOW_CHANGE(change_id))
                 undo = f"/changes/{change_id}/revert" if past.objects else ""
         result = OperationResult(dialog.full_title, made.outcome, made.problems, undo)
         if dialog.fenced_node:  # fencing is not retried
@@ -126,16 +119,7 @@ class DialogHandler:
         if made.outcome in {"done", "failed"} or not change_id:
             self._results.record(session, result)
             return
-        end = self._daemon.change(
-            session,
-            dialog.method,
-            dialog.path,
-            dialog.body,
-            wait_s=PENDING_CHANGE_TIMEOUT_S,
-            change_id=change_id,
-            follow=made.id,
-            **dialog.query,
-        )
+        end = self._daemon.change(session, request.with_query(wait_s=PENDING_CHANGE_TIMEOUT_S, follow=made.id))
         self._results.follow(session, result, end)
 
     def _page(

@@ -5,18 +5,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable
 from typing import Final
-from urllib.parse import quote
 
 from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 
 from quorate.model.problems import Problem, error
 from quorate.runtime.tasks import start_task
-from quorate.schema.alerts import AlertList, AlertReceiverList
-from quorate.schema.availability import AvailabilityList
+from quorate.schema import api
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.drills import DrillList
-from quorate.schema.fencing import FenceTestResult
 from quorate.schema.objects import WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed, response_or_none
 from quorate.web.pages.alerts import alerts_page
@@ -28,7 +24,6 @@ from quorate.web.results import FlashMessageStore, OperationResult
 from quorate.web.security import read_form
 from quorate.web.view_cache import ViewCache
 
-AVAILABILITY_PATH: Final = "/v1/availability"
 DEVICE_OR_ALERT_TEST_WAIT_S: Final = 2.0
 """How long the page waits for a test of a receiver or fence device. Most tests finish within this time."""
 
@@ -42,9 +37,9 @@ class HealthPages:
     async def availability(self, request: Request, session: str) -> Response:
         """Show each group's uptime in a month."""
         params = request.query_params
-        month = {"month": params["month"]} if params.get("month") else {}
+        month = params.get("month", "")
         summary, found = await asyncio.gather(
-            self._renderer.summary(session), self._daemon.read(session, AVAILABILITY_PATH, AvailabilityList, **month)
+            self._renderer.summary(session), self._daemon.read(session, api.LIST_AVAILABILITY(month=month))
         )
         text = params.get("q", "")
         content = availability_page(found, f"{summary.clock.now:%Y-%m}", text, params.get(CURSOR_PARAMETER, ""))
@@ -55,7 +50,7 @@ class HealthPages:
 
     async def this_month(self, session: str, me: WhoAmI, group: str) -> AvailabilityRow | None:
         """Return a group's uptime in the current month, or None if the daemon provides no data."""
-        found = await response_or_none(self._views.read_allow_stale(session, me, AVAILABILITY_PATH, AvailabilityList))
+        found = await response_or_none(self._views.read_allow_stale(session, me, api.LIST_AVAILABILITY()))
         return next((availability_row(one) for one in found.groups if one.group == group), None) if found else None
 
     async def alerts(self, request: Request, session: str) -> Response:
@@ -63,8 +58,8 @@ class HealthPages:
         del request
         summary, receivers, found = await asyncio.gather(
             self._renderer.summary(session),
-            self._daemon.read(session, "/v1/alert-receivers", AlertReceiverList),
-            self._daemon.read(session, "/v1/alerts", AlertList),
+            self._daemon.read(session, api.LIST_ALERT_RECEIVERS()),
+            self._daemon.read(session, api.LIST_ALERTS()),
         )
         content = alerts_page(summary, receivers.receivers, found)
         return self._renderer.show("alerts.html", session, summary, "settings", content=content)
@@ -74,7 +69,7 @@ class HealthPages:
         receiver = (await read_form(request)).get("receiver", "")
 
         async def send() -> tuple[Problem, ...]:
-            sent = await self._daemon.send_test(session, receiver)
+            sent = await self._daemon.read(session, api.TEST_ALERT_RECEIVER(receiver))
             problem = error("alert_not_sent", node=sent.answered_by, receiver=receiver, why=sent.problem)
             return () if sent.succeeded else (problem,)
 
@@ -85,7 +80,7 @@ class HealthPages:
         device = (await read_form(request)).get("device", "")
 
         async def run_test() -> tuple[Problem, ...]:
-            found = await self._daemon.read(session, f"/v1/fence/{quote(device, safe='')}/test", FenceTestResult)
+            found = await self._daemon.read(session, api.TEST_FENCE_DEVICE(device))
             failed = (f"{one.node}: {one.found}".removeprefix(": ") for one in found.checks if not one.succeeded)
             problem = error("device_test_failed", node=found.answered_by, device=device, why="; ".join(failed))
             return () if found.succeeded else (problem,)
@@ -111,7 +106,7 @@ class HealthPages:
         """Show the latest drills and the available kinds of drill."""
         del request
         summary, found = await asyncio.gather(
-            self._renderer.summary(session), self._daemon.read(session, "/v1/drills", DrillList)
+            self._renderer.summary(session), self._daemon.read(session, api.LIST_DRILLS())
         )
         content = drills_page(summary, found)
         return self._renderer.show(

@@ -14,8 +14,8 @@ from typing import Final
 
 from quorate.output.cluster_summary import LIVE_DATA_MAX_AGE_S
 from quorate.runtime.tasks import start_supervised
+from quorate.schema import api
 from quorate.schema.events import StoreChange
-from quorate.schema.objects import WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 
 SSE_KEEPALIVE_INTERVAL_S: Final = 1.0
@@ -103,7 +103,7 @@ class LiveUpdates:
             await asyncio.sleep(SESSION_CHECK_INTERVAL_S)
             for session in tuple(self._sessions):
                 try:
-                    me = await self._daemon.read(session, "/v1/me", WhoAmI)
+                    me = await self._daemon.read(session, api.WHO_AM_I())
                 except RequestFailed as problem:
                     if problem.status == 403:
                         del self._sessions[session]

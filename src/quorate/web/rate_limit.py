@@ -9,8 +9,10 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
+from quorate.schema import api
+
 MAX_DAEMON_TIME_FRACTION: Final = 0.02
-MAX_TIME_FRACTION_BY_PATH: Final = {"/v1/forecast": 0.1}
+MAX_TIME_FRACTION_BY_PATH: Final = {api.FORECAST.path: 0.1}
 """Time shares of the endpoints that a worker process computes. Their time includes the worker's startup."""
 MAX_CHARGED_DURATION_S: Final = 5.0
 """Maximum time charged for one request. A slower one was blocked, e.g. waiting for quorum, not computing."""

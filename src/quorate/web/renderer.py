@@ -12,8 +12,7 @@ from quorate.output.actions import menu_actions
 from quorate.output.cluster_summary import MAX_VOTERS_DRAWN_AS_DOTS, ClusterSummary, summarize
 from quorate.output.replicas import backups_text, replica_state_label
 from quorate.output.times import DisplayClock, month_name
-from quorate.schema.incidents import IncidentList
-from quorate.schema.objects import WhoAmI
+from quorate.schema import api
 from quorate.schema.previews import Forecast
 from quorate.web import drawing
 from quorate.web.daemon_client import DaemonClient
@@ -52,11 +51,11 @@ class Renderer:
 
     async def summary(self, session: str) -> ClusterSummary:
         """Return the cluster summary that every page shows. May raise RequestFailed."""
-        me = await self._daemon.read(session, "/v1/me", WhoAmI)  # the daemon authorizes the session
+        me = await self._daemon.read(session, api.WHO_AM_I())  # the daemon authorizes the session
         status, forecast, incidents = await asyncio.gather(
             self._status_cache.read(session, me),
-            self._views.read_if_ready(session, me, "/v1/forecast", Forecast),
-            self._views.read(session, me, "/v1/incidents", IncidentList),
+            self._views.read_if_ready(session, me, api.FORECAST()),
+            self._views.read(session, me, api.LIST_INCIDENTS()),
         )
         clock = DisplayClock(dt.datetime.now(dt.UTC), str(status.properties.get("time_zone") or ""))
         return summarize(status, me, forecast or Forecast(as_of=status.as_of, losses=()), incidents, clock)

@@ -10,9 +10,8 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from quorate.model.base import Value
-from quorate.schema.fencing import FenceDeviceList
-from quorate.schema.tokens import TokenList
-from quorate.schema.users import SessionList, UserList
+from quorate.schema import api
+from quorate.schema.api_operation import ApiRequest
 from quorate.web.change_pages import ChangePages
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.pages.settings import setting_row, setting_sections
@@ -42,7 +41,7 @@ class SetupPages:
             kind=kind,
             name=name,
             here=f"/settings/{kind}/{quote(name, safe='') or 'all'}",
-            tokens=await self._if_allowed(session, "/v1/tokens", TokenList) if kind == "cluster" else None,
+            tokens=await self._if_allowed(session, api.LIST_TOKENS()) if kind == "cluster" else None,
         )
 
     async def users(self, request: Request, session: str) -> Response:
@@ -50,8 +49,8 @@ class SetupPages:
         del request
         summary, users, sessions = await asyncio.gather(
             self._renderer.summary(session),
-            self._if_allowed(session, "/v1/users", UserList),
-            self._if_allowed(session, "/v1/sessions", SessionList),
+            self._if_allowed(session, api.LIST_USERS()),
+            self._if_allowed(session, api.LIST_SESSIONS()),
         )
         return self._renderer.show("users.html", session, summary, "settings", users=users, sessions=sessions)
 
@@ -59,12 +58,12 @@ class SetupPages:
         """Show the fence devices."""
         del request
         summary, found = await asyncio.gather(
-            self._renderer.summary(session), self._daemon.read(session, "/v1/fence", FenceDeviceList)
+            self._renderer.summary(session), self._daemon.read(session, api.LIST_FENCE_DEVICES())
         )
         return self._renderer.show("fencing.html", session, summary, "settings", content=found)
 
-    async def _if_allowed(self, session: str, path: str, kind: type[V]) -> V | None:
+    async def _if_allowed(self, session: str, request: ApiRequest[V]) -> V | None:
         try:
-            return await self._daemon.read(session, path, kind)
+            return await self._daemon.read(session, request)
         except RequestFailed:
             return None

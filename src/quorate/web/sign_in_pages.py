@@ -9,7 +9,7 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 
 from quorate.model.problems import Problem
-from quorate.schema.objects import WhoAmI
+from quorate.schema import api
 from quorate.schema.users import SignInRequest
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.renderer import Renderer
@@ -56,7 +56,7 @@ class SignInPages:
     async def is_valid_session(self, session: str) -> bool:
         """Return False if the daemon no longer accepts this session."""
         try:
-            await self._daemon.read(session, "/v1/me", WhoAmI)
+            await self._daemon.read(session, api.WHO_AM_I())
         except RequestFailed as problem:
             return problem.status != 403
         return True

@@ -10,17 +10,16 @@ import asyncio
 import contextlib
 from collections.abc import Iterable
 from typing import Final
-from urllib.parse import quote
 
 from quorate.model.base import replace
 from quorate.runtime.tasks import start_task
+from quorate.schema import api
 from quorate.schema.events import StoreChange
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.rate_limit import EndpointRateLimiter
 from quorate.web.view_cache import ViewCache, store_version
 
-STATUS_PATH: Final = "/v1/cluster"
 MAX_PARTIAL_UPDATE_GROUPS: Final = 20
 StorePosition = tuple[int, int]
 
@@ -50,7 +49,7 @@ class StatusCache:
         position = self.notified = (change.generation, change.revision)
         if change.others:
             self._others = position
-            return self._budgets.wait_s(STATUS_PATH)
+            return self._budgets.wait_s(api.SHOW_CLUSTER.path)
         self._groups |= dict.fromkeys(change.groups, position)
         return 0.0
 
@@ -64,9 +63,9 @@ class StatusCache:
             # If a group was deleted or the session has expired, the full status will show it.
             with contextlib.suppress(RequestFailed):
                 await asyncio.shield(self._updating)
-            whole = await self._views.read_allow_stale(session, me, STATUS_PATH, ClusterStatus)
+            whole = await self._views.read_allow_stale(session, me, api.SHOW_CLUSTER())
         else:
-            whole = await self._views.read(session, me, STATUS_PATH, ClusterStatus)
+            whole = await self._views.read(session, me, api.SHOW_CLUSTER())
         at = (whole.as_of.generation, whole.as_of.revision)
         if self._status is None or (whole is not self._whole and at >= self._at):
             self._status, self._at = whole, at
@@ -88,8 +87,7 @@ class StatusCache:
         if not names:
             self._at = max(self._at, notified)
             return
-        paths = (f"/v1/groups/{quote(name)}" for name in names)
-        fresh = await asyncio.gather(*(self._daemon.read(session, path, GroupView) for path in paths))
+        fresh = await asyncio.gather(*(self._daemon.read(session, api.SHOW_GROUP(name)) for name in names))
         self._status, self._at = _with_groups(status, fresh), notified
         self._groups = {name: changed for name, changed in self._groups.items() if changed > notified}
 

@@ -7,11 +7,12 @@ until the cluster database changes or the response expires.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Final, TypeVar, cast
 
 from quorate.model.base import MutableState, Value
 from quorate.runtime.tasks import start_task
+from quorate.schema.api_operation import ApiRequest
 from quorate.schema.objects import WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.rate_limit import EndpointRateLimiter, ViewKey
@@ -45,17 +46,17 @@ class ViewCache:
         self._renewals: dict[ViewKey, _CacheEntry] = {}
         self._timers: dict[ViewKey, asyncio.TimerHandle] = {}
 
-    async def read(self, session: str, me: WhoAmI, path: str, kind: type[V], /, **query: str) -> V:
-        """Return the API response for `path`. Fetch it again if the cached one is stale and the rate limit allows.
+    async def read(self, session: str, me: WhoAmI, request: ApiRequest[V]) -> V:
+        """Return the API response to `request`. Fetch it again if the cached one is stale and the rate limit allows.
 
         `me` is the latest `/v1/me` response, whose etcd revision reveals stale entries. May raise RequestFailed.
         """
-        key = _key(path, query)
+        key = _key(request)
         entry = self._entries.get(key)
         if entry is not None and entry.has_response and not _is_current(entry, me) and self._budgets.wait_s(*key):
             self._renew_later(key)
         elif entry is None or not _is_current(entry, me):
-            entry = self._entries[key] = self._fetch(session, me, path, kind, query)
+            entry = self._entries[key] = self._fetch(session, me, request)
         try:
             return cast("V", await asyncio.shield(entry.response))
         except RequestFailed as problem:
@@ -63,34 +64,35 @@ class ViewCache:
                 del self._entries[key]
             if problem.status != 403:
                 raise
-            return await self._daemon.read(session, path, kind, **query)  # another user's session has expired
+            return await self._daemon.read(session, request)  # another user's session has expired
 
-    async def read_allow_stale(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V:
+    async def read_allow_stale(self, session: str, me: WhoAmI, request: ApiRequest[V]) -> V:
         """Return the cached response of an expensive endpoint even if stale, and refresh it in the background.
 
         Waits only if nothing is cached. May raise RequestFailed.
         """
-        key, entry = (path,), self._entries.get((path,))
+        key = _key(request)
+        entry = self._entries.get(key)
         if entry is None or not entry.has_response:
-            return await self.read(session, me, path, kind)
+            return await self.read(session, me, request)
         if not _is_current(entry, me) and key not in self._renewals:
             if self._budgets.wait_s(*key):
                 self._renew_later(key)
             else:
-                renewal = self._renewals[key] = self._fetch(session, me, path, kind, {})
+                renewal = self._renewals[key] = self._fetch(session, me, request)
                 renewal.response.add_done_callback(lambda _: self._finish_renewal(key))
         return cast("V", entry.response.result())
 
-    async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
-        """Return the cached API response for `path`, even if stale. Return None if fetching it times out or fails."""
+    async def read_if_ready(self, session: str, me: WhoAmI, request: ApiRequest[V]) -> V | None:
+        """Return the cached API response to `request`, even if stale. Return None if fetching it times out or fails."""
         try:
             async with asyncio.timeout(OPTIONAL_FETCH_TIMEOUT_S):
-                if (first := self._entries.get((path,))) is not None:
+                if (first := self._entries.get(_key(request))) is not None:
                     await asyncio.wait([first.response])  # a cluster change must not restart the request
-                found = await self.read_allow_stale(session, me, path, kind)
+                found = await self.read_allow_stale(session, me, request)
                 return None if first is not None and first.renewal_failed else found
         except TimeoutError:
-            if (entry := self._entries.get((path,))) is not None:
+            if (entry := self._entries.get(_key(request))) is not None:
                 entry.response.add_done_callback(lambda _: self._renewed())
         except RequestFailed:
             pass
@@ -121,10 +123,10 @@ class ViewCache:
             entry.renewal_failed = True
             self._renewed()
 
-    def _fetch(self, session: str, me: WhoAmI, path: str, kind: type[V], query: dict[str, str]) -> _CacheEntry:
-        reading = self._daemon.read(session, path, kind, **query)
+    def _fetch(self, session: str, me: WhoAmI, request: ApiRequest[V]) -> _CacheEntry:
+        reading = self._daemon.read(session, request)
         response: asyncio.Task[Value] = start_task(reading, "view", raises=RequestFailed)
-        entry, began_s, key = _CacheEntry(store_version(me), response), _now_s(), _key(path, query)
+        entry, began_s, key = _CacheEntry(store_version(me), response), _now_s(), _key(request)
 
         def note_end(_: asyncio.Task[Value]) -> None:
             entry.ended_s = _now_s()
@@ -134,8 +136,8 @@ class ViewCache:
         return entry
 
 
-def _key(path: str, query: Mapping[str, str]) -> ViewKey:
-    return (path, *(text for pair in sorted(query.items()) for text in pair))
+def _key(request: ApiRequest[Value]) -> ViewKey:
+    return (request.path, *(text for pair in sorted(request.query.items()) for text in pair))
 
 
 def _is_current(entry: _CacheEntry, me: WhoAmI) -> bool:

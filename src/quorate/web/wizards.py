@@ -13,6 +13,7 @@ from urllib.parse import quote
 from starlette.responses import Response
 
 from quorate.model.problems import Problem, error, has_errors
+from quorate.model.security.users import Role
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.service_templates import (
     NODE_FIELD_PREFIX,
@@ -24,12 +25,13 @@ from quorate.output.service_templates import (
     service_resources,
     validate_answers,
 )
+from quorate.schema import api
 from quorate.schema.changes import BatchRequest
 from quorate.schema.objects import LeaseChoice
-from quorate.schema.preflight import ResourcePreflightResponse
+from quorate.schema.preflight import ResourcePreflightResponse, preflight_request
 from quorate.schema.previews import Preview
-from quorate.schema.resource_types import TypeList
 from quorate.schema.resources import NewResource
+from quorate.schema.tokens import TokenRequest
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.dialogs import DialogHandler, PageRenderer
 from quorate.web.pages.dialog import Dialog, FormField
@@ -137,7 +139,7 @@ class WizardPages:
         token, problems = None, tuple[Problem, ...]()
         if wants_token:
             try:
-                token = await self._daemon.create_token(session)
+                token = await self._daemon.change(session, api.CREATE_TOKEN(body=TokenRequest()))
             except RequestFailed as refused:
                 problems = refused.problems
         command = "sudo quorate node join -"
@@ -147,7 +149,7 @@ class WizardPages:
         if template not in TYPE_PREFIX_BY_TEMPLATE:
             return ()
         prefix = TYPE_PREFIX_BY_TEMPLATE[template]
-        found = await self._daemon.read(session, "/v1/resource-types", TypeList, text=prefix)
+        found = await self._daemon.read(session, api.LIST_TYPES(text=prefix))
         return tuple(name.removeprefix(prefix) for name in found.types if name.startswith(prefix))
 
     async def _preflight(self, session: str, resources: Iterable[NewResource]) -> PreflightFindings:
@@ -158,7 +160,7 @@ class WizardPages:
 
         async def check(resource: NewResource) -> ResourcePreflightResponse | None:
             try:
-                return await self._daemon.can_run(session, resource)
+                return await self._daemon.read(session, api.RUN_PREFLIGHT(body=preflight_request(resource)))
             except RequestFailed:
                 return None
 
@@ -169,7 +171,7 @@ class WizardPages:
     ) -> tuple[tuple[Problem, ...], Preview | None]:
         body = BatchRequest(changes=service_creation_requests(answers, service_resources(answers)))
         try:
-            answer = await self._daemon.change(session, "POST", "/v1/changes", body, preview="true")
+            answer = await self._daemon.change(session, api.APPLY_BATCH(body=body, preview=True))
         except RequestFailed as refused:
             return refused.problems, None
         return answer.warnings, answer.preview
@@ -195,15 +197,15 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
     return Dialog(
         title="Create {}",
         name=name,
-        method="POST",
-        path="/v1/changes",
+        request=api.APPLY_BATCH(
+            body=BatchRequest(
+                changes=service_creation_requests(answers, service_resources(answers)), title=f"Create {name}"
+            )
+        ),
         url_path=SERVICE_WIZARD_PATH,
         return_path=f"/groups/{quote(name)}",
         command=equivalent_command(answers),
         section="groups",
-        body=BatchRequest(
-            changes=service_creation_requests(answers, service_resources(answers)), title=f"Create {name}"
-        ),
         hidden_fields={**_hidden_fields(answers, {"start", "lease_ms"}), "step": str(len(SERVICE_WIZARD_STEPS))},
         note=note,
         previous_step=len(SERVICE_WIZARD_STEPS) - 1,
@@ -218,7 +220,7 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
         )
         if service_resources(answers)
         else (),
-        role="administrator",
+        batch_role=Role.ADMINISTRATOR,
     )
 
 

@@ -12,7 +12,6 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 from loop_clock import leap
 
-from quorate.client.connection import RESPONSE_TIMEOUT_S
 from quorate.control.cluster.alert_receivers import (
     TEST_ALERT_TIMEOUT_S,
     change_receiver,
@@ -29,6 +28,7 @@ from quorate.node.tasks.alerts import AlertTask
 from quorate.ports.alerts import AlertMessage
 from quorate.runtime.overriding import override
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
+from quorate.schema.api_operation import RESPONSE_TIMEOUT_S
 
 OPS = NewAlertReceiver(name="ops", mode="webhook", secrets={"url": "https://chat.example.org/7"})
 

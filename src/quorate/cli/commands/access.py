@@ -14,15 +14,11 @@ from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, modifying_command, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo
 from quorate.output.times import format_utc_time
-from quorate.schema.objects import ClusterStatus
-from quorate.schema.tokens import NewTokenResponse, TokenList, TokenRequest
+from quorate.schema import api
+from quorate.schema.tokens import TokenRequest
 from quorate.schema.users import (
-    IssuedCertificate,
     PasswordRequest,
-    SessionList,
-    SignInLinkResponse,
     UserCertificateRequest,
-    UserList,
 )
 
 _ROLE = click.option(
@@ -75,13 +71,13 @@ def certificate(session: Session, name: str, role: str, days: int, directory: st
     from quorate.adapters import pki
 
     if not directory:
-        directory = safe_file_name(f"{session.fetch(ClusterStatus, 'cluster').name}-{name}")
+        directory = safe_file_name(f"{session.call(api.SHOW_CLUSTER()).name}-{name}")
     directory_path = Path(directory)
     key = pki.generate_key()
     request = pki.create_csr(key, "user").decode()
     request_body = UserCertificateRequest(name=name, role=role, certificate_request=request, days=days)
     with create_context_directory(directory_path) as opened:
-        issued = session.cluster.request(IssuedCertificate, "POST", "users", body=request_body)
+        issued = session.call(api.ISSUE_USER_CERTIFICATE(body=request_body))
         profile = ClientContext(
             cluster=issued.cluster,
             endpoints=issued.endpoints,
@@ -115,7 +111,7 @@ def list_users(session: Session, sessions: bool) -> None:
       quorate user list
       quorate user list --sessions
     """
-    session.show(session.fetch(SessionList, "sessions") if sessions else session.fetch(UserList, "users"))
+    session.show(session.call(api.LIST_SESSIONS()) if sessions else session.call(api.LIST_USERS()))
 
 
 @user.command("revoke")
@@ -134,8 +130,8 @@ def revoke_user(session: Session, name: str, is_session: bool) -> None:
       quorate user revoke --session 3f9c
     """
     if is_session:
-        session.finish(session.change("DELETE", "sessions", name), "signed out")
-    session.finish(session.change("POST", "users", name, "revoke"), "revoked")
+        session.finish(session.change(api.END_SESSION(name)), "signed out")
+    session.finish(session.change(api.REVOKE_USER(name)), "revoked")
 
 
 @user.command()
@@ -168,7 +164,7 @@ def password(session: Session, name: str, role: str | None, password_file: str |
         else prompt("Password", "--password-file", is_secret=True, twice=True)
     )
     body = PasswordRequest(password=given, role=role or "")
-    session.finish(session.change("PUT", "users", name, "password", body=body), "has a new password")
+    session.finish(session.change(api.SET_PASSWORD(name, body=body)), "has a new password")
 
 
 @click.command()
@@ -182,7 +178,7 @@ def console(session: Session) -> None:
     Example:
       quorate console
     """
-    made = session.cluster.request(SignInLinkResponse, "POST", "sign-in-link")
+    made = session.call(api.CREATE_SIGN_IN_LINK())
     if session.as_json:
         return session.print_json({"addresses": made.addresses, "code": made.code, "lasts_s": made.lasts_s})
     for address in made.addresses:
@@ -222,7 +218,7 @@ def create(session: Session, hours: int, witness: bool, quiet: bool) -> None:
     """
     if quiet:
         refuse_options("with --quiet", "as_json")
-    made = session.cluster.request(NewTokenResponse, "POST", "tokens", body=TokenRequest(hours=hours, witness=witness))
+    made = session.call(api.CREATE_TOKEN(body=TokenRequest(hours=hours, witness=witness)))
     if quiet:
         echo(made.token)
     else:
@@ -248,7 +244,7 @@ def list_tokens(session: Session) -> None:
     Example:
       quorate token list
     """
-    session.show(session.fetch(TokenList, "tokens"))
+    session.show(session.call(api.LIST_TOKENS()))
 
 
 @token.command("revoke")
@@ -263,4 +259,4 @@ def revoke_token(session: Session, id: str) -> None:  # noqa: A002 - what a pers
     Example:
       quorate token revoke 3f9c
     """
-    session.finish(session.change("POST", "tokens", id, "revoke"), "revoked")
+    session.finish(session.change(api.REVOKE_TOKEN(id)), "revoked")

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from typing import Final
 
 import click
 
 from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, modifying_command, refuse_options
+from quorate.schema import api
+from quorate.schema.api_operation import ApiOperation
+from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MaintenanceRequest
 
-MAINTENANCE_MESSAGES: Final = defaultdict(
-    lambda: "in maintenance; the cluster does not start, restart or move groups automatically",
-    resources="in maintenance; failed health checks are ignored until maintenance ends or the group leaves the node",
+MESSAGE: Final = "in maintenance; the cluster does not start, restart or move groups automatically"
+RESOURCE_MESSAGE: Final = (
+    "in maintenance; failed health checks are ignored until maintenance ends or the group leaves the node"
 )
 
 DURATION_OPTION = click.option(
@@ -27,13 +29,17 @@ DURATION_OPTION = click.option(
 OFF_OPTION = click.option("--off", is_flag=True, help="End the maintenance now.")
 
 
-def set_maintenance(session: Session, kind: str, name: str, for_s: int, *, off: bool) -> None:
+def set_maintenance(
+    session: Session, operation: ApiOperation[MaintenanceRequest, ChangeResponse], name: str, for_s: int, *, off: bool
+) -> None:
     """Turn maintenance mode of an object on or off, print the result, and exit."""
     if off:
         refuse_options("with --off", "for_s")
-    path = (kind, name, "maintenance") if name else (kind, "maintenance")
-    changed = session.change("POST", *path, body=MaintenanceRequest(on=not off, for_s=for_s))
-    session.finish(changed, "maintenance has ended" if off else MAINTENANCE_MESSAGES[kind])
+    changed = session.change(operation(name, body=MaintenanceRequest(on=not off, for_s=for_s)))
+    session.finish(
+        changed,
+        "maintenance has ended" if off else RESOURCE_MESSAGE if operation is api.SET_RESOURCE_MAINTENANCE else MESSAGE,
+    )
 
 
 @click.command("maintenance")
@@ -52,7 +58,7 @@ def group_maintenance(session: Session, name: str, for_s: int, off: bool) -> Non
       quorate group maintenance web --reason "index rebuild" --for 2h
       quorate group maintenance web --off
     """
-    set_maintenance(session, "groups", name, for_s, off=off)
+    set_maintenance(session, api.SET_GROUP_MAINTENANCE, name, for_s, off=off)
 
 
 @click.command("maintenance")
@@ -73,7 +79,7 @@ def resource_maintenance(session: Session, name: str, for_s: int, off: bool) -> 
       quorate resource maintenance site --reason "new release" --for 30m
       quorate resource maintenance site --off
     """
-    set_maintenance(session, "resources", name, for_s, off=off)
+    set_maintenance(session, api.SET_RESOURCE_MAINTENANCE, name, for_s, off=off)
 
 
 @click.command("maintenance")
@@ -92,7 +98,7 @@ def node_maintenance(session: Session, name: str, for_s: int, off: bool) -> None
       quorate node maintenance node1 --reason "new disks" --for 2h
       quorate node maintenance node1 --off
     """
-    set_maintenance(session, "nodes", name, for_s, off=off)
+    set_maintenance(session, api.SET_NODE_MAINTENANCE, name, for_s, off=off)
 
 
 @click.command("maintenance")
@@ -110,4 +116,4 @@ def cluster_maintenance(session: Session, for_s: int, off: bool) -> None:
       quorate cluster maintenance --reason "new switch" --for 1h
       quorate cluster maintenance --off
     """
-    set_maintenance(session, "cluster", "", for_s, off=off)
+    set_maintenance(session, api.SET_CLUSTER_MAINTENANCE, "", for_s, off=off)

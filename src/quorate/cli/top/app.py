@@ -34,16 +34,17 @@ from quorate.output.cluster_summary import (
 from quorate.output.render import plain_lines
 from quorate.output.views import to_page
 from quorate.runtime.overriding import override
+from quorate.schema import api
+from quorate.schema.api_operation import ApiOperation, NoInput
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 
 DATA_AGE_REDRAW_INTERVAL_S: Final = 1.0
 WIDE_LAYOUT_MIN_COLUMNS: Final = 120
 TALL_LAYOUT_MIN_LINES: Final = 30
-EXPLANATION_TYPES: Final[dict[ObjectKind, type[Value]]] = {
-    "groups": GroupExplanation,
-    "nodes": NodeExplanation,
-    "resources": ResourceExplanation,
+EXPLANATIONS: Final[dict[ObjectKind, ApiOperation[NoInput, Value]]] = {
+    "groups": api.EXPLAIN_GROUP,
+    "nodes": api.EXPLAIN_NODE,
+    "resources": api.EXPLAIN_RESOURCE,
 }
 KEY_HELP_TEXT: Final = """\
 ↑ ↓           select a row (also j and k)
@@ -265,7 +266,7 @@ class TopApp(App[None]):
 
     async def _explain(self, kind: ObjectKind, name: str) -> None:
         try:
-            found = await self._cluster.fetch(EXPLANATION_TYPES[kind], kind, name, "explanation")
+            found = await self._cluster.call(EXPLANATIONS[kind](name))
         except (CallFailed, Refused) as failure:
             await self.push_screen(
                 TextDialog(name, "\n".join(format_dialog_problem(one).plain for one in failure.problems))

@@ -19,7 +19,7 @@ from quorate.cli.top.rows import STATE_ICONS
 from quorate.client import AsyncCluster, CallFailed
 from quorate.model.problems import Problem, Refused
 from quorate.model.text.formatting import printable_text
-from quorate.output.actions import ACTIONS, ActionEffects, ObjectKind, action_effects, action_path, command_line
+from quorate.output.actions import ACTIONS, ActionEffects, ObjectKind, action_effects, command_line
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse
 
@@ -202,15 +202,10 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
         chosen = {str(select.id): str(select.value) for select in self.query(Select)}
         return {**chosen, "reason": self.query_one("#reason", Input).value.strip()}
 
-    async def _send(self, form: dict[str, str], *, wait_s: float | None = None, **query: str) -> ChangeResponse:
+    async def _send(self, form: dict[str, str], *, wait_s: float | None = None, if_preview: str = "") -> ChangeResponse:
+        request = self._action.request(self._object, form)
         change = await self._cluster.change(
-            self._action.method,
-            *action_path(self._kind, self._object, self._verb),
-            body=self._action.body({**form, "object": self._object}),
-            query=query,
-            reason=form["reason"],
-            preview=wait_s is None,
-            wait_s=wait_s,
+            request, reason=form["reason"], dry_run=wait_s is None, wait_s=wait_s, if_preview=if_preview
         )
         return change.response
 

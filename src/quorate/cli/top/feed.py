@@ -14,15 +14,15 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.client import AsyncCluster, CallFailed
-from quorate.client.connection import FORECAST_TIMEOUT_S
 from quorate.model.base import LocalValue, replace
 from quorate.model.base import replace as with_fields
 from quorate.model.problems import Problem, Refused
 from quorate.output.cluster_summary import ClusterSummary, summarize
 from quorate.output.times import DisplayClock
+from quorate.schema import api
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
-from quorate.schema.objects import ClusterStatus, Freshness, NodeList, WhoAmI
+from quorate.schema.objects import ClusterStatus, Freshness, WhoAmI
 from quorate.schema.previews import Forecast
 
 FRESHNESS_CHECK_INTERVAL_S: Final = 1.0
@@ -92,7 +92,7 @@ class ClusterFeed:
                 await asyncio.sleep(RETRY_INTERVAL_S)
 
     async def _is_current(self) -> bool:
-        found = await self._cluster.fetch(NodeList, "nodes", timeout_s=FRESHNESS_CHECK_TIMEOUT_S)
+        found = await self._cluster.call(api.LIST_NODES(), timeout_s=FRESHNESS_CHECK_TIMEOUT_S)
         assert self.state is not None
         status = self.state.status
         if _position(found.as_of) != _position(status.as_of) or found.nodes != status.nodes:
@@ -106,7 +106,7 @@ class ClusterFeed:
             self._is_new.clear()
             began_s = time.monotonic()
             with contextlib.suppress(CallFailed, Refused):  # the other requests report the failure
-                self.forecast = await self._cluster.fetch(Forecast, "forecast", timeout_s=FORECAST_TIMEOUT_S)
+                self.forecast = await self._cluster.call(api.FORECAST())
                 self._updated()
             await asyncio.sleep((time.monotonic() - began_s) * (1 / MAX_FORECAST_DUTY_CYCLE - 1))
 
@@ -119,13 +119,13 @@ class ClusterFeed:
 
 
 async def _read_everything(cluster: AsyncCluster) -> FetchedState:
-    me = await cluster.fetch(WhoAmI, "me")  # not timed: it includes the connection setup
+    me = await cluster.call(api.WHO_AM_I())  # not timed: it includes the connection setup
     began_s = time.monotonic()
     return FetchedState(
         status=await cluster.status(),
         me=me,
-        incidents=await cluster.fetch(IncidentList, "incidents"),
-        changes=await cluster.fetch(PastChanges, "history", query={"limit": "6"}),
+        incidents=await cluster.call(api.LIST_INCIDENTS()),
+        changes=await cluster.call(api.LIST_HISTORY(limit=6)),
         read_s=began_s,
     )
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
-from urllib.parse import quote
 
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error, quote_name
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.model.text.amounts import format_amount, parse_amount
+from quorate.schema import api
 from quorate.schema.fencing import FenceDeviceChange, FenceDeviceView, NewFenceDevice
 from quorate.schema.users import PasswordRequest
 from quorate.web.pages.alerts import STORED_SECRET_HINT
@@ -58,13 +58,11 @@ def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
     return Dialog(
         title="Change {}" if name else "Add a user",
         name=name,
-        method="PUT",
-        path=f"/v1/users/{quote(who, safe='')}/password",
+        request=api.SET_PASSWORD(who, body=PasswordRequest(password=password, role=role)),
         url_path=here,
         return_path="/users",
         command=shlex.join(("quorate", "user", "password", who or "NAME", "--role", role)),
         section="settings",
-        body=PasswordRequest(password=password, role=role),
         fields=(
             *(() if name else (FormField("name", "Name", who),)),
             FormField("role", "Role", role, _ROLES),
@@ -74,7 +72,6 @@ def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
         ),
         note="The sessions of this user end." if name else "If the name exists, it gets this password and role.",
         problems=() if who else (error("answer_missing", where="name"),),
-        role="administrator",
     )
 
 
@@ -107,8 +104,7 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
     made = Dialog(
         title="Add a fence device",
         name="",
-        method="POST",
-        path="/v1/fence",
+        request=api.CREATE_FENCE_DEVICE(body=wanted),
         url_path=here,
         return_path="/fencing",
         command=_command(
@@ -120,7 +116,6 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
             *_changed_options(wanted, _DEFAULTS),
         ),
         section="settings",
-        body=wanted,
         fields=(
             *(() if current else (FormField("name", "Name", name),)),
             FormField("agent", "Fence agent", agent, hint="must be installed on every node", suggestions=_AGENTS),
@@ -150,7 +145,6 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
         ),
         note="Test the device afterwards.",
         problems=problems,
-        role="administrator",
     )
     return made if current is None else _as_change(made, current, wanted)
 
@@ -161,8 +155,20 @@ def _as_change(made: Dialog, current: FenceDeviceView, wanted: NewFenceDevice) -
         made,
         title="Change fence device {}",
         name=current.name,
-        method="PATCH",
-        path=f"/v1/fence/{quote(current.name, safe='')}",
+        request=api.CHANGE_FENCE_DEVICE(
+            current.name,
+            body=FenceDeviceChange(
+                parameters={**dict.fromkeys(removed), **wanted.parameters},
+                secrets=dict(wanted.secrets),
+                agent=wanted.agent,
+                plugs=wanted.plugs,
+                action=wanted.action,
+                level=wanted.level,
+                delay_ms=wanted.delay_ms,
+                retries=wanted.retries,
+                timeout_s=wanted.timeout_s,
+            ),
+        ),
         command=_command(
             "set",
             replace(wanted, action="off"),
@@ -171,17 +177,6 @@ def _as_change(made: Dialog, current: FenceDeviceView, wanted: NewFenceDevice) -
             *(("--action", wanted.action) if wanted.action != current.action else ()),
             *_changed_options(wanted, current),
             *_options("--set", dict.fromkeys(removed, "")),
-        ),
-        body=FenceDeviceChange(
-            parameters={**dict.fromkeys(removed), **wanted.parameters},
-            secrets=dict(wanted.secrets),
-            agent=wanted.agent,
-            plugs=wanted.plugs,
-            action=wanted.action,
-            level=wanted.level,
-            delay_ms=wanted.delay_ms,
-            retries=wanted.retries,
-            timeout_s=wanted.timeout_s,
         ),
     )
 

@@ -10,6 +10,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
 from quorate.output.alerts import deliveries_text, receiver_target
 from quorate.output.cluster_summary import ClusterSummary
+from quorate.schema import api
 from quorate.schema.alerts import AlertList, AlertReceiverChange, AlertReceiverView, AlertView, NewAlertReceiver
 from quorate.web.pages.dialog import Dialog, Form, FormField
 
@@ -75,34 +76,33 @@ def new_receiver_dialog(here: str, form: Form) -> Dialog:
     return Dialog(
         title="Add a receiver of alerts",
         name="",
-        method="POST",
-        path="/v1/alert-receivers",
+        request=api.CREATE_ALERT_RECEIVER(body=wanted),
         url_path=here,
         return_path="/alerts",
         command=shlex.join(argv),
         section="settings",
-        body=wanted,
         fields=(FormField("name", "Name", wanted.name), *_fields(wanted)),
-        role="administrator",
     )
 
 
-def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, form: Form) -> Dialog:
+def change_receiver_dialog(here: str, receiver: AlertReceiverView, form: Form) -> Dialog:
     """Return the dialog that changes an alert receiver. An empty secret field keeps the stored secret."""
     current = NewAlertReceiver(name=receiver.name, **{name: getattr(receiver, name) for name in _SETTINGS})
     wanted = _apply_form(form, current)
     return Dialog(
         title="Change receiver {}",
         name=receiver.name,
-        method="PATCH",
-        path=path,
+        request=api.CHANGE_ALERT_RECEIVER(
+            receiver.name,
+            body=AlertReceiverChange(
+                secrets=dict(wanted.secrets), **{name: getattr(wanted, name) for name in _SETTINGS}
+            ),
+        ),
         url_path=here,
         return_path="/alerts",
         command=shlex.join(("quorate", "alert", "set", receiver.name, *_options(wanted, current))),
         section="settings",
-        body=AlertReceiverChange(secrets=dict(wanted.secrets), **{name: getattr(wanted, name) for name in _SETTINGS}),
         fields=_fields(wanted, receiver.secrets),
-        role="administrator",
     )
 
 

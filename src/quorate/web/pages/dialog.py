@@ -7,15 +7,19 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import quote, urlencode
 
-from quorate.model.base import LocalValue, Value, replace
-from quorate.model.history.changes import PastChangeView
+from quorate.model.base import LocalValue, replace
+from quorate.model.history.changes import PastChangeView, RevertRequest
 from quorate.model.problems import Problem
 from quorate.model.resources.resource_type import UINT32_MAX
+from quorate.model.security.users import Role
 from quorate.model.text.amounts import format_amount
 from quorate.model.text.formatting import pluralize
-from quorate.output.actions import ACTIONS, OVERRIDE_FIELD, Action, ObjectKind, action_path, command_line
+from quorate.output.actions import ACTIONS, OVERRIDE_FIELD, Action, ObjectKind, command_line
 from quorate.output.cluster_summary import ClusterSummary
-from quorate.schema.changes import BatchRequest, ChangeRequest
+from quorate.schema import api
+from quorate.schema.api_operation import ApiRequest
+from quorate.schema.changes import BatchRequest, ChangeResponse
+from quorate.schema.groups import MaintenanceRequest
 from quorate.schema.properties import ObjectPropertiesRequest, PropertyView, SetPropertiesRequest
 from quorate.web.pages.settings import (
     ValueChanges,
@@ -61,9 +65,7 @@ class Dialog(LocalValue):
     title: str
     """What the change does, such as `Take {} offline`. The object's name replaces `{}`."""
     name: str
-    method: str
-    path: str
-    """The API path."""
+    request: ApiRequest[ChangeResponse]
     url_path: str
     """The URL path of this dialog."""
     return_path: str
@@ -71,23 +73,20 @@ class Dialog(LocalValue):
     command: str
     """The equivalent CLI command."""
     section: str
-    body: Mapping[str, object] | Value = {}
-    query: Mapping[str, str] = {}
     fields: tuple[FormField, ...] = ()
     note: str = ""
     hidden_fields: Mapping[str, str] = {}
     """Values from previous pages, which the dialog resubmits as hidden fields."""
     previous_step: int = 0
     """The wizard step that the user can go back to, or 0."""
-    role: str = "operator"
+    batch_role: Role = Role.NOBODY
+    """The role that the changes in a batch need, if it is higher than that of the batch itself."""
     typed_name: str = ""
     """A name that the user must type to confirm, because the change is irreversible."""
     deletes_object: bool = False
     """True if the change deletes the object, and with it its page."""
     undo: str = ""
     """The URL path of a dialog that undoes the change. If empty, a revert from the history may still work."""
-    has_change_id: bool = True
-    """False if the console cannot choose the change id, because another node executes the change."""
     has_override: bool = False
     """True if the user can force the change past a safety check."""
     problems: tuple[Problem, ...] = ()
@@ -96,6 +95,11 @@ class Dialog(LocalValue):
     """The node that the change powers off. The dialog previews the loss of this node."""
     undoes: tuple[ValueChanges, ...] = ()
     """For a revert dialog, the old and new values of the change that is being reverted."""
+
+    @property
+    def role(self) -> str:
+        """Return the name of the role that the change needs."""
+        return max(self.request.operation.role, self.batch_role).name.lower()
 
     @property
     def full_title(self) -> str:
@@ -127,26 +131,21 @@ def _action_dialog(
     return Dialog(
         title=action.title,
         name=name,
-        method=action.method,
-        path="/".join(("/v1", *(quote(part, safe="") for part in action_path(kind, name, verb)))),
+        request=action.request(name, form),
         url_path=here,
         return_path=f"/{kind if kind != 'resources' else 'groups'}"
         if action.deletes_object
         else f"/{kind}/{quote(name, safe='')}",
         command=command_line(kind, name, verb, action, form),
         section=kind,
-        body=action.body({**form, "object": name}),
-        query={**action.query, **(action.override_query if form.get(OVERRIDE_FIELD) else {})},
         fields=chosen,
         hidden_fields={OVERRIDE_FIELD: "yes"} if form.get(OVERRIDE_FIELD) else {},
         note=f"{action.note}{_remaining_voters_text(summary, name)}"
         if kind == "nodes" and verb in NODE_STOP_ACTIONS
         else action.note,
-        role=action.role,
         typed_name=name if action.is_irreversible else "",
         deletes_object=action.deletes_object,
         undo=_undo_dialog_path(kind, name, verb, action, summary),
-        has_change_id=not action.runs_on_named_node,
         has_override=bool(action.override) and not form.get(OVERRIDE_FIELD),
         fenced_node=name if verb == "fence" else "",
     )
@@ -179,12 +178,9 @@ def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form
     nodes = tuple(form.get("to", "").split(",")) if is_back else (form.get("to", ""),) * len(names)
     if not names or len(names) != len(nodes) or action is None or action.is_irreversible:
         return None
-    forms = {name: {**form, "object": name, "to": node} for name, node in zip(names, nodes, strict=True)}
+    forms = {name: {**form, "to": node, OVERRIDE_FIELD: ""} for name, node in zip(names, nodes, strict=True)}
     one = _action_dialog(here, "groups", names[0], verb, action, summary, form)
-    requests = tuple(
-        ChangeRequest(path="/".join(("/v1", *action_path("groups", name, verb))), body=action.body(given))
-        for name, given in forms.items()
-    )
+    requests = tuple(action.request(name, given).in_batch() for name, given in forms.items())
     title = f"{action.title} back" if is_back else action.title
     owners = sorted((group.name, group.owner) for group in summary.status.groups if group.name in forms and group.owner)
     opposite = f"/several/{action.opposite}?{urlencode({'group': ','.join(names)})}" if action.opposite else ""
@@ -192,10 +188,11 @@ def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form
         one,
         title=title,
         name=pluralize(len(names), "group"),
-        path="/v1/changes",
         return_path="/groups",
         command="\n".join(command_line("groups", name, verb, action, given) for name, given in forms.items()),
-        body=BatchRequest(changes=requests, title=title.replace("{}", pluralize(len(names), "group"))),
+        request=api.APPLY_BATCH(
+            body=BatchRequest(changes=requests, title=title.replace("{}", pluralize(len(names), "group")))
+        ),
         fields=() if is_back else one.fields,
         hidden_fields={"group": ",".join(names)} | ({"to": ",".join(nodes)} if is_back else {}),
         undo=_move_back_path(owners) if verb == "move" else opposite,
@@ -219,15 +216,14 @@ def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyVie
     return Dialog(
         title="Change {}",
         name=about.removesuffix(" of "),
-        method="PATCH",
-        path="/v1/properties",
+        request=api.SET_PROPERTIES(
+            body=SetPropertiesRequest(objects=(ObjectPropertiesRequest(kind=kind, name=name, properties=values),))
+        ),
         url_path=here,
         return_path=f"/settings/{kind}/{quote(name, safe='') or 'all'}",
         command=format_set_command(kind, name, changed),
         section="settings" if kind == "cluster" else "",
-        body=SetPropertiesRequest(objects=(ObjectPropertiesRequest(kind=kind, name=name, properties=values),)),
         fields=tuple(setting_field(kind, one, texts[one.name]) for one in sort_by_section(known)),
-        role="administrator",
     )
 
 
@@ -268,15 +264,18 @@ def setting_field(kind: str, known: PropertyView, text: str) -> FormField:
 
 def cluster_dialog(here: str, verb: str) -> Dialog | None:
     """Return the dialog for a cluster-wide action, or None if there is no such action."""
-    known: dict[str, tuple[str, str, dict[str, object]]] = {
-        "resume-failover": ("Resume failover", "quorate cluster resume-failover", {}),
-        "end-maintenance": ("End the maintenance of the cluster", "quorate cluster maintenance --off", {"on": False}),
+    known = {
+        "resume-failover": ("Resume failover", "quorate cluster resume-failover", api.RESUME_FAILOVER()),
+        "end-maintenance": (
+            "End the maintenance of the cluster",
+            "quorate cluster maintenance --off",
+            api.SET_CLUSTER_MAINTENANCE(body=MaintenanceRequest(on=False)),
+        ),
     }
     if verb not in known:
         return None
-    title, command, body = known[verb]
-    path = f"/v1/cluster/{command.split()[2]}"
-    return Dialog(title, "", "POST", path, here, "/", command, "overview", body)
+    title, command, request = known[verb]
+    return Dialog(title, "", request, here, "/", command, "overview")
 
 
 def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
@@ -299,13 +298,11 @@ def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:
     return Dialog(
         title="Take back {}",
         name=f"change {past.revision}",
-        method="POST",
-        path=f"/v1/history/{past.revision}/revert",
+        request=api.REVERT_CHANGE(str(past.revision), body=RevertRequest(force=force)),
         url_path=here,
         return_path="/changes",
         command=shlex.join(argv),
         section="changes",
-        body={"force": force},
         fields=(
             FormField(
                 "force",
@@ -315,5 +312,4 @@ def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:
             ),
         ),
         undoes=value_changes(past.objects),
-        role="administrator",
     )

@@ -10,7 +10,8 @@ from quorate.model.base import LocalValue
 from quorate.model.cluster.drills import ACTIVE_DRILL_STATES, DrillKind, DrillState
 from quorate.model.text.formatting import capitalize_sentence, format_duration_ms, pluralize
 from quorate.output.cluster_summary import ClusterSummary
-from quorate.schema.drills import DrillList, DrillView
+from quorate.schema import api
+from quorate.schema.drills import DrillList, DrillView, NewDrill
 from quorate.web.pages.dialog import Dialog, Form, FormField
 from quorate.web.pages.pagination import MAX_ROWS_PER_PAGE
 
@@ -104,14 +105,11 @@ def drill_dialog(here: str, kind: str, summary: ClusterSummary, form: Form) -> D
     return Dialog(
         title=f"Begin a drill: {words}",
         name="",
-        method="POST",
-        path="/v1/drills",
+        request=api.START_DRILL(body=NewDrill(kind=known, target=field.value)),
         url_path=here,
         return_path="/drills",
         command=shlex.join(("quorate", "drill", known, field.value, "--wait")),
         section="settings",
-        body={"kind": known, "target": field.value},
         fields=(field,),
         note=f"{note} A drill begins only if the whole cluster works, and if no group would stay offline.",
-        role="administrator",
     )

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping
-from typing import Final
+from typing import Any, Final
 
 from quorate.model.base import LocalValue
 from quorate.model.quorum.configuration import QuorumModel, QuorumStorageKind
 from quorate.model.text.formatting import pluralize
+from quorate.schema import api
+from quorate.schema.quorum import QuorumRequest
 from quorate.web.pages.dialog import Dialog, FormField
 
 
@@ -116,16 +118,15 @@ def quorum_dialog(here: str, choice: QuorumChoice, form: Mapping[str, str]) -> D
     return Dialog(
         title="Set {}",
         name="the quorum",
-        method="PATCH",
-        path="/v1/quorum",
+        request=api.SET_QUORUM(
+            body=QuorumRequest(model=choice.model, **dict[str, Any]({choice.option: location} if choice.option else {}))
+        ),
         url_path=here,
         return_path="/quorum",
         command=shlex.join(("quorate", "quorum", "set", choice.model, *option, "--wait")),
         section="quorum",
-        body={"model": choice.model, **({choice.option: location} if choice.option else {})},
         fields=(FormField(choice.option, choice.question, location, hint=f"such as {choice.example}"),)
         if choice.option
         else (),
         note=f"{choice.title}. Groups keep running while the votes change.",
-        role="administrator",
     )

@@ -11,6 +11,7 @@ from urllib.parse import quote
 
 from quorate.model.resources.node_overrides import OVERRIDE_SEPARATOR, override_property_name
 from quorate.model.resources.properties import PropertyValue
+from quorate.schema import api
 from quorate.schema.objects import ResourceView
 from quorate.schema.properties import PropertyView
 from quorate.schema.resource_types import TypePropertyView, TypeView
@@ -55,15 +56,14 @@ def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: T
     return Dialog(
         title="Add {}",
         name=name or "a resource",
-        method="POST",
-        path="/v1/resources",
+        request=api.CREATE_RESOURCE(
+            body=NewResource(name=name, group=group, type=type_name, properties=given, depends_on=needs)
+        ),
         url_path=here,
         return_path=f"/groups/{quote(group)}",
         command=shlex.join(argv),
         section="groups",
-        body=NewResource(name=name, group=group, type=type_name, properties=given, depends_on=needs),
         fields=fields,
-        role="administrator",
     )
 
 
@@ -103,18 +103,19 @@ def change_resource_dialog(
     return Dialog(
         title="Change {}",
         name=resource.name,
-        method="PATCH",
-        path=f"/v1/resources/{quote(resource.full_name, safe='')}",
+        request=api.CHANGE_RESOURCE(
+            resource.full_name,
+            body=ResourceChange(
+                properties=given,
+                common={one.name: parse_value(one.kind, texts[one.name]) for one in checks if one.name in changed},
+                depends_on=needs if depends else None,
+                possible_owners=owners if changes_owners else None,
+            ),
+        ),
         url_path=here,
         return_path=f"/resources/{quote(resource.full_name, safe='')}",
         command=shlex.join((*argv, *(only_on if changes_owners else ()))),
         section="groups",
-        body=ResourceChange(
-            properties=given,
-            common={one.name: parse_value(one.kind, texts[one.name]) for one in checks if one.name in changed},
-            depends_on=needs if depends else None,
-            possible_owners=owners if changes_owners else None,
-        ),
         fields=(
             *(one for one in fields if one.section == MAIN_SECTION),
             *(setting_field("resource", one, texts[one.name]) for one in checks),
@@ -136,7 +137,6 @@ def change_resource_dialog(
             ),
             *(one for one in fields if one.section != MAIN_SECTION),
         ),
-        role="administrator",
     )
 
 

@@ -17,12 +17,13 @@ from quorate.adapters.encryption import new_scrypt_parameters
 from quorate.cli.secret_files import derive_backup_key, passphrase_options
 from quorate.cli.session import Session, local_command, print_problem, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, print_page
-from quorate.model.backup.archive import Backup, BackupArchive, BackupManifest, BackupRequest
+from quorate.model.backup.archive import Backup, BackupManifest, BackupRequest
 from quorate.model.base import CorruptData
 from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, warning
 from quorate.model.text.formatting import pluralize
 from quorate.node.config.paths import FilePaths
 from quorate.output.page import Page, Section, Table
+from quorate.schema import api
 
 if TYPE_CHECKING:
     from quorate.control.backup.store_snapshot import SnapshotView
@@ -77,8 +78,7 @@ def _write(session: Session, target: str, request: BackupRequest, reason: str) -
     problems = check_backup_target(target_path / "x" if target.endswith("/") else target_path)
     if problems:
         raise Refused(problems)
-    query = {"reason": reason} if reason else {}
-    answer = session.cluster.request(BackupArchive, "POST", "cluster", "backup", body=request, query=query)
+    answer = session.call(api.TAKE_BACKUP(body=request, reason=reason))
     path = write_backup(target_path, answer.manifest, answer.archive)
     if session.as_json:
         return session.print_json({"path": str(path), "manifest": answer.manifest})

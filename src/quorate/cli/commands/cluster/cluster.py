@@ -29,8 +29,9 @@ from quorate.cli.wait_for_stop import has_node_stopped, poll_then_exit
 from quorate.client.endpoints import local_socket
 from quorate.model.problems import Refused, error, quote_name
 from quorate.model.text.formatting import pluralize
-from quorate.schema.changes import ChangeResponse, OperationList
-from quorate.schema.cluster import ClusterCertificateView, CustomCertificate, DestroyRequest
+from quorate.schema import api
+from quorate.schema.changes import ChangeResponse
+from quorate.schema.cluster import CustomCertificate, DestroyRequest
 
 LAZY_SUBCOMMANDS = {
     "fault-domain": "cluster.fault_domain:fault_domain",
@@ -60,7 +61,7 @@ def set_properties(session: Session, properties: tuple[str, ...]) -> None:
     Example:
       quorate cluster set history_keep_days=100
     """
-    change_properties(session, "cluster", "NAME=VALUE", properties, "cluster")
+    change_properties(session, "cluster", "NAME=VALUE", properties)
 
 
 @cluster.command("resume-failover")
@@ -76,7 +77,7 @@ def resume_failover(session: Session) -> None:
     Example:
       quorate cluster resume-failover --reason "switch replaced"
     """
-    session.finish(session.change("POST", "cluster", "resume-failover"), "failover is resumed")
+    session.finish(session.change(api.RESUME_FAILOVER()), "failover is resumed")
 
 
 @cluster.command("replace-keys")
@@ -95,7 +96,7 @@ def replace_keys(session: Session) -> None:
     Example:
       quorate cluster replace-keys --wait
     """
-    changed = session.change("POST", "cluster", "replace-keys")
+    changed = session.change(api.REPLACE_KEYS())
     session.finish(changed, "the shared keys are replaced", "the shared keys are being replaced")
 
 
@@ -118,14 +119,14 @@ def tls_certificate(session: Session, certificate: str | None, key: str | None, 
     """
     if not replace:
         session.mark_read_only("without --replace", "certificate", "key", "automatic")
-        return session.show(session.fetch(ClusterCertificateView, "cluster", "certificate"))
+        return session.show(session.call(api.SHOW_CERTIFICATE()))
     if automatic == (key is not None):
         raise Refused([error("certificate_action_form")])
     if certificate is None or key is None:
-        session.finish(session.change("DELETE", "cluster", "certificate"), "the cluster makes its certificate itself")
+        session.finish(session.change(api.RESET_CERTIFICATE()), "the cluster makes its certificate itself")
     texts = ["\n".join(read_secret(name, path)) + "\n" for name, path in (("CERTIFICATE", certificate), ("KEY", key))]
     request = CustomCertificate(certificate=texts[0], key=texts[1])
-    session.finish(session.change("PUT", "cluster", "certificate", body=request), "the certificate is used")
+    session.finish(session.change(api.SET_CERTIFICATE(body=request)), "the certificate is used")
 
 
 @cluster.command()
@@ -146,10 +147,10 @@ def operations(session: Session, operation_id: str | None, cancel: bool) -> None
       quorate cluster operations --cancel 01KCZ5W3G0Q8Z4N6T1X2Y3V4W5
     """
     if cancel:
-        changed = session.change("POST", "operations", require_argument(operation_id, "ID"), "cancel")
+        changed = session.change(api.CANCEL_OPERATION(require_argument(operation_id, "ID")))
         session.finish(changed, "the operation is cancelled")
     session.mark_read_only("without --cancel", "operation_id")
-    session.show(session.fetch(OperationList, "operations"))
+    session.show(session.call(api.LIST_OPERATIONS()))
 
 
 @cluster.command()
@@ -249,9 +250,7 @@ def upgrade_level(session: Session) -> None:
     Example:
       quorate cluster upgrade-level --dry-run
     """
-    session.finish(
-        session.change("POST", "cluster", "upgrade-level"), "all functions of the installed release are enabled"
-    )
+    session.finish(session.change(api.UPGRADE_LEVEL()), "all functions of the installed release are enabled")
 
 
 @cluster.command()
@@ -266,7 +265,7 @@ def stop(session: Session) -> None:
     Example:
       quorate cluster stop --wait
     """
-    changed = session.change("POST", "cluster", "stop")
+    changed = session.change(api.STOP_CLUSTER())
     report_shutdown_and_exit(session, changed, "stopped", "is stopping; every node takes its groups offline first")
 
 
@@ -283,7 +282,7 @@ def destroy(session: Session, yes: bool) -> None:
     Example:
       quorate cluster destroy --yes --wait
     """
-    changed = session.change("POST", "cluster", "destroy", body=DestroyRequest(force=yes))
+    changed = session.change(api.DESTROY_CLUSTER(body=DestroyRequest(force=yes)))
     report_shutdown_and_exit(
         session, changed, "destroyed", "is being destroyed; every node takes its groups offline and stops"
     )

@@ -12,6 +12,8 @@ from quorate.model.base import CorruptData, decode
 from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS, FaultDomainKind
 from quorate.model.problems import Refused, error
 from quorate.output.page import Page, Section, Table
+from quorate.schema import api
+from quorate.schema.api_operation import ApiRequest
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, NewFaultDomain
 
 
@@ -41,7 +43,7 @@ def list_domains(session: Session) -> None:
     Example:
       quorate cluster fault-domain list
     """
-    session.show(session.fetch(FaultDomainList, "fault-domains"), _fault_domains_page)
+    session.show(session.call(api.LIST_FAULT_DOMAINS()), _fault_domains_page)
 
 
 @fault_domain.command()
@@ -75,7 +77,7 @@ def create(
         description=description or "",
         location=location or "",
     )
-    session.finish(session.change("POST", "fault-domains", body=new), "created")
+    session.finish(session.change(api.CREATE_FAULT_DOMAIN(body=new)), "created")
 
 
 @fault_domain.command("set")
@@ -97,7 +99,7 @@ def set_fault_domain(session: Session, /, name: str, from_file: bool, **fields: 
       quorate cluster fault-domain set --from-file places.json --dry-run
     """
     if not from_file:
-        changed = session.change("PATCH", "fault-domains", name, body=FaultDomainChange(**fields))
+        changed = session.change(api.CHANGE_FAULT_DOMAIN(name, body=FaultDomainChange(**fields)))
         session.finish(changed, "changed" if fields["parent"] is None else "moved")
     refuse_options("with --from-file", *fields)
     try:
@@ -106,7 +108,7 @@ def set_fault_domain(session: Session, /, name: str, from_file: bool, **fields: 
     except (OSError, CorruptData) as problem:
         why = problem.strerror if isinstance(problem, OSError) else problem
         raise Refused([error("fault_domains_unreadable", file=name, problem=why)]) from problem
-    session.finish(session.change("PUT", "fault-domains", body=given), "imported")
+    session.finish(session.change(ApiRequest(api.IMPORT_FAULT_DOMAINS, body=given)), "imported")
 
 
 @fault_domain.command()
@@ -119,7 +121,7 @@ def delete(session: Session, name: str) -> None:
     Example:
       quorate cluster fault-domain delete rack4
     """
-    session.finish(session.change("DELETE", "fault-domains", name), "deleted")
+    session.finish(session.change(api.DELETE_FAULT_DOMAIN(name)), "deleted")
 
 
 def _fault_domains_page(found: FaultDomainList) -> Page:

@@ -11,7 +11,8 @@ from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, modifying_command, read_only_command, split_names
 from quorate.model.problems import Refused, error, quote_name
-from quorate.schema.group_sets import STARTUP_COUNT_ALL, GroupSetList, GroupSetRequest, GroupSetView
+from quorate.schema import api
+from quorate.schema.group_sets import STARTUP_COUNT_ALL, GroupSetRequest
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -114,7 +115,7 @@ def create(session: Session, /, name: str, **settings: object) -> None:
     Example:
       quorate cluster group-set create databases --groups db1,db2 --ready online
     """
-    session.finish(session.change("POST", "sets", body=_request(name, **settings)), "created")  # type: ignore[arg-type]
+    session.finish(session.change(api.CREATE_GROUP_SET(body=_request(name, **settings))), "created")  # type: ignore[arg-type]
 
 
 @group_set.command("set")
@@ -130,7 +131,7 @@ def set_group_set(session: Session, /, name: str, **settings: object) -> None:
     Example:
       quorate cluster group-set set databases --count majority --delay 10s
     """
-    session.finish(session.change("PATCH", "sets", name, body=_request("", **settings)), "changed")  # type: ignore[arg-type]
+    session.finish(session.change(api.CHANGE_GROUP_SET(name, body=_request("", **settings))), "changed")  # type: ignore[arg-type]
 
 
 @group_set.command()
@@ -145,7 +146,7 @@ def delete(session: Session, name: str) -> None:
     Example:
       quorate cluster group-set delete databases
     """
-    session.finish(session.change("DELETE", "sets", name), "deleted")
+    session.finish(session.change(api.DELETE_GROUP_SET(name)), "deleted")
 
 
 @group_set.command("list")
@@ -161,4 +162,4 @@ def list_sets(session: Session, name: str | None) -> None:
       quorate cluster group-set list
       quorate cluster group-set list databases
     """
-    session.show(session.fetch(GroupSetList, "sets") if name is None else session.fetch(GroupSetView, "sets", name))
+    session.show(session.call(api.LIST_GROUP_SETS()) if name is None else session.call(api.SHOW_GROUP_SET(name)))

@@ -17,7 +17,8 @@ from quorate.cli.session import (
 )
 from quorate.cli.terminal import echo
 from quorate.model.quorum.configuration import QuorumModel
-from quorate.schema.quorum import QuorumRequest, QuorumView, QuorumWhatIfResponse
+from quorate.schema import api
+from quorate.schema.quorum import QuorumRequest
 
 
 @click.group()
@@ -43,9 +44,8 @@ def show(session: Session, voters: tuple[str, ...], without: bool) -> None:
     if not without:
         refuse_options("unless you add --without", "voters")
         session.warns_if_outdated = False  # the response describes this problem itself
-        return session.show(session.fetch(QuorumView, "quorum"))
-    query = {"without": ",".join(require_argument(voters or None, "VOTER"))}
-    answer = session.fetch(QuorumWhatIfResponse, "quorum", "would-hold", query=query)
+        return session.show(session.call(api.SHOW_QUORUM()))
+    answer = session.call(api.CHECK_QUORUM_WITHOUT(without=",".join(require_argument(voters or None, "VOTER"))))
     if session.as_json:
         session.print_json(answer)
     else:
@@ -150,7 +150,7 @@ def set_model(
         lower_priority_node="" if lower_priority == "-" else lower_priority,
     )
     session.finish(
-        session.change("PATCH", "quorum", body=request),
+        session.change(api.SET_QUORUM(body=request)),
         "quorum configuration changed",
         "quorum configuration saved; the votes are being changed",
     )

@@ -17,9 +17,7 @@ from quorate.model.backup.restore import RestoreRequest, RestoreResult
 from quorate.model.base import replace
 from quorate.model.problems import has_errors
 from quorate.model.text.formatting import pluralize
-
-RESTORE_TIMEOUT_S = 600.0
-"""Timeout for the restore request. It is long, because the restore stops groups one at a time."""
+from quorate.schema import api
 
 
 @click.command("restore")
@@ -85,10 +83,7 @@ def restore(
         restore_group_states=restore_group_states,
         map_nodes=parse_pairs("--map-node", mapped),
     )
-    query = {"reason": reason} if reason else {}
-    answer = session.cluster.request(
-        RestoreResult, "POST", "cluster", "restore", body=request, query=query, timeout_s=RESTORE_TIMEOUT_S
-    )
+    answer = session.call(api.RESTORE_BACKUP(body=request, reason=reason))
     _print(session, answer)
 
 

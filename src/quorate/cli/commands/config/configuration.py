@@ -28,12 +28,10 @@ from quorate.model.problems import Refused, error, quote_name
 from quorate.model.text.formatting import pluralize
 from quorate.output.changed_objects import changed_object_sections
 from quorate.output.page import Page
+from quorate.schema import api
 from quorate.schema.changes import RenameRequest
-from quorate.schema.configuration import ConfigurationDifference, ConfigurationRequest, ConfigurationText
-
-COMPARE_TIMEOUT_S = 120.0
-"""Timeout for comparing the cluster with a file. Agents validate the new resources one at a time."""
-
+from quorate.schema.configuration import ConfigurationRequest
+from quorate.schema.fault_domains import FaultDomainChange
 
 LAZY_SUBCOMMANDS = {
     "show": "config.properties:show",
@@ -68,10 +66,17 @@ def rename(session: Session, kind: str, name: str, new_name: str | None) -> None
     """
     if kind == "cluster":
         refuse_options("for the cluster, which needs only one name", "new_name")
-        session.finish(session.change("POST", "cluster", "rename", body=RenameRequest(name=name)), "renamed")
-    method, *verb = ("PATCH",) if kind == "fault-domain" else ("POST", "rename")
-    body = RenameRequest(name=require_argument(new_name, "NEW_NAME"))
-    session.finish(session.change(method, f"{kind}s", name, *verb, body=body), "renamed")
+        session.finish(session.change(api.RENAME_CLUSTER(body=RenameRequest(name=name))), "renamed")
+    new_name = require_argument(new_name, "NEW_NAME")
+    if kind == "fault-domain":
+        session.finish(session.change(api.CHANGE_FAULT_DOMAIN(name, body=FaultDomainChange(name=new_name))), "renamed")
+    operations = {
+        "node": api.RENAME_NODE,
+        "group": api.RENAME_GROUP,
+        "resource": api.RENAME_RESOURCE,
+        "network": api.RENAME_NETWORK,
+    }
+    session.finish(session.change(operations[kind](name, body=RenameRequest(name=new_name))), "renamed")
 
 
 def _file_option(function: Callable[..., None]) -> Callable[..., None]:
@@ -101,8 +106,7 @@ def export(session: Session, managed_by: str, states: bool) -> None:
     Example:
       quorate config export --managed-by web-team
     """
-    query = ({"managed_by": managed_by} if managed_by else {}) | ({"states": "true"} if states else {})
-    found = session.fetch(ConfigurationText, "configuration", query=query)
+    found = session.call(api.EXPORT_CONFIGURATION(managed_by=managed_by, states=states))
     if session.as_json:
         return session.print_json(found)
     echo_file_content(found.text)
@@ -134,7 +138,7 @@ def apply(session: Session, file: str, secrets: tuple[str, ...], ignore_agent: b
       quorate apply -f cluster.yaml --dry-run
     """
     request = ConfigurationRequest(text=read_text(file), secrets=_read_secrets(secrets))
-    changed = session.change("POST", "configuration", "apply", body=request, ignore_agent=ignore_agent)
+    changed = session.change(api.APPLY_CONFIGURATION(body=request, ignore_agent=ignore_agent))
     if not session.as_json:
         _print_changes(changed.objects)
     session.finish(changed, "the cluster is as in the file")
@@ -153,9 +157,7 @@ def diff(session: Session, file: str) -> None:
       quorate diff -f cluster.yaml
     """
     request = ConfigurationRequest(text=read_text(file))
-    found = session.cluster.request(
-        ConfigurationDifference, "POST", "configuration", "compare", body=request, timeout_s=COMPARE_TIMEOUT_S
-    )
+    found = session.call(api.COMPARE_CONFIGURATION(body=request))
     if session.as_json:
         session.print_json(found)
     else:

@@ -6,12 +6,13 @@ import click
 
 from quorate.cli.session import Session, modifying_command, print_problem, read_only_command, reject_empty
 from quorate.cli.terminal import echo, print_page
-from quorate.model.history.changes import ConfigurationDiff, PastChangeView, RevertRequest
+from quorate.model.history.changes import PastChangeView, RevertRequest
 from quorate.model.problems import warning
 from quorate.model.text.formatting import format_duration_ms, humanize_identifier, pluralize
 from quorate.output.changed_objects import changed_object_sections
 from quorate.output.page import Page, Section, Table
-from quorate.schema.history import PastChange, PastChanges
+from quorate.schema import api
+from quorate.schema.history import PastChange
 
 
 @click.group()
@@ -47,8 +48,7 @@ def list_changes(session: Session, limit: int, about: str) -> None:
     Example:
       quorate history list --object web --limit 20
     """
-    query = {"limit": str(limit), **({"object": about} if about else {})}
-    found = session.fetch(PastChanges, "history", query=query)
+    found = session.call(api.LIST_HISTORY(limit=limit, object=about))
     if session.as_json:
         return session.print_json(found)
     rows = tuple(_row(change) for change in found.changes)
@@ -77,7 +77,7 @@ def show(session: Session, change: str) -> None:
     Example:
       quorate history show 1742
     """
-    found = session.fetch(PastChangeView, "history", change)
+    found = session.call(api.SHOW_CHANGE(change))
     if session.as_json:
         return session.print_json(found)
     facts = (
@@ -122,8 +122,7 @@ def diff(session: Session, since: str, until: str, about: str) -> None:
     Example:
       quorate history diff 1700 1742 --object web
     """
-    query = {"since": since, "until": until, "object": about}
-    found = session.fetch(ConfigurationDiff, "history", "diff", query=query)
+    found = session.call(api.DIFF_HISTORY(since=since, until=until, object=about))
     if session.as_json:
         return session.print_json(found)
     words = f"from revision {found.since} to {found.until}: "
@@ -154,7 +153,7 @@ def revert(session: Session, change: str, force: bool) -> None:
     Example:
       quorate history revert 1742 --reason "wrong address"
     """
-    changed = session.change("POST", "history", change, "revert", body=RevertRequest(force=force))
+    changed = session.change(api.REVERT_CHANGE(change, body=RevertRequest(force=force)))
     session.finish(changed, "change reverted")
 
 

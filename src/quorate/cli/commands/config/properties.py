@@ -16,6 +16,7 @@ from quorate.model.resources.resource_type import UINT32_MAX
 from quorate.model.text.amounts import format_amount
 from quorate.output.page import Page, Section, Table
 from quorate.output.property_value import value_text
+from quorate.schema import api
 from quorate.schema.properties import (
     ObjectProperties,
     ObjectPropertiesRequest,
@@ -44,8 +45,7 @@ def show(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
     Example:
       quorate config show group web
     """
-    query = {key: text for key, text in (("kind", kind), ("object", name)) if text}
-    found = session.fetch(PropertyList, "properties", query=query)
+    found = session.call(api.LIST_PROPERTIES(kind=kind or "", object=name or ""))
     session.show(found, lambda found: format_properties(found, wsfc=wsfc))
 
 
@@ -78,9 +78,7 @@ def set_properties(session: Session, words: tuple[str, ...], ignore_agent: bool)
     requests = tuple(
         ObjectPropertiesRequest(kind=k, name=n, properties=_values(session, k, n, given)) for k, n, given in asked
     )
-    changed = session.change(
-        "PATCH", "properties", body=SetPropertiesRequest(objects=requests), ignore_agent=ignore_agent
-    )
+    changed = session.change(api.SET_PROPERTIES(body=SetPropertiesRequest(objects=requests), ignore_agent=ignore_agent))
     session.finish(changed, "changed")
 
 

@@ -11,6 +11,7 @@ from quorate.cli.session import Session, modifying_command, read_only_command, r
 from quorate.model.resources.database_jobs import DatabaseJobRequest
 from quorate.output.page import Page
 from quorate.output.replicas import replicas_section
+from quorate.schema import api
 from quorate.schema.groups import AdoptionRequest
 
 
@@ -46,7 +47,7 @@ def adopt(session: Session, group: str, node: str, directory: str, yes: bool) ->
       quorate replica adopt db --node n1 --directory /var/lib/postgresql/quorate.new
     """
     body = AdoptionRequest(node=node, directory=directory.rstrip("/"))
-    preview = session.change("POST", "groups", group, "adopt", body=body, preview=True)
+    preview = session.change(api.ADOPT_DATA(group, body=body), dry_run=True)
     question = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", directory=body.directory)
     found = run_job(session, node, question).found
     if session.preview:
@@ -54,9 +55,7 @@ def adopt(session: Session, group: str, node: str, directory: str, yes: bool) ->
     if not yes and found is not None:
         confirm_data_replacement(group, node, found.directory)
     session.wait_s = session.timeout_s
-    session.finish(
-        session.change("POST", "groups", group, "adopt", body=body), "data adopted", failed=DATA_NOT_REPLACED_MESSAGE
-    )
+    session.finish(session.change(api.ADOPT_DATA(group, body=body)), "data adopted", failed=DATA_NOT_REPLACED_MESSAGE)
 
 
 @replica.command("list")

@@ -11,6 +11,7 @@ from quorate.cli.session import Session, modifying_command, read_only_command
 from quorate.client.errors import ChangeFailed, NotFinished
 from quorate.output.page import Page, Section, Table
 from quorate.output.times import format_utc_time
+from quorate.schema import api
 from quorate.schema.drills import DrillList, NewDrill
 
 
@@ -94,7 +95,7 @@ def stop(session: Session, drill_id: str) -> None:
     Example:
       quorate drill stop 01KD0ZQ4T8V4M9N5S7XJ2B6C3A
     """
-    session.finish(session.change("POST", "drills", drill_id, "stop"), "stops")
+    session.finish(session.change(api.STOP_DRILL(drill_id)), "stops")
 
 
 @drill.command("list")
@@ -106,12 +107,12 @@ def list_drills(session: Session) -> None:
     Example:
       quorate drill list
     """
-    session.show(session.fetch(DrillList, "drills"), _drills_page)
+    session.show(session.call(api.LIST_DRILLS()), _drills_page)
 
 
 def _start(session: Session, kind: str, target: str) -> NoReturn:
     body = NewDrill(kind=kind, target=target)  # type: ignore[arg-type]
-    change = session.cluster.change("POST", "drills", body=body, reason=session.reason, preview=session.preview)
+    change = session.cluster.change(api.START_DRILL(body=body), reason=session.reason, dry_run=session.preview)
     if session.wait_s is not None:
         # The drill can kill the node that this command talks to. `wait` reconnects when the node is back.
         with contextlib.suppress(ChangeFailed, NotFinished):

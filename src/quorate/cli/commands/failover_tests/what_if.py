@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 import click
 
 from quorate.cli.completion import ObjectNameType
 from quorate.cli.session import Session, get_selected_flag, read_only_command, refuse_options, require_argument
-from quorate.client.connection import FORECAST_TIMEOUT_S
-from quorate.schema.previews import Forecast, Preview
+from quorate.schema import api
+
+NAMED_LOSSES: Final = {
+    "node_loss": api.PREVIEW_NODE_LOSS,
+    "site_loss": api.PREVIEW_SITE_LOSS,
+    "domain_loss": api.PREVIEW_DOMAIN_LOSS,
+}
 
 
 @click.command("what-if")
-@click.argument("names", nargs=-1, metavar="[NAME]...", type=ObjectNameType("nodes"))
+@click.argument("names", nargs=-1, metavar="[NAME]...", type=ObjectNameType(api.LIST_NODES))
 @click.option("--node-loss", is_flag=True, help="Assume that the named nodes fail at the same time.")
 @click.option("--site-loss", is_flag=True, help="Assume that all nodes of the named site fail.")
 @click.option("--domain-loss", is_flag=True, help="Assume that all nodes of the named rack, chassis or site fail.")
@@ -29,15 +36,8 @@ def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None
       quorate what-if --node-loss node1 node2
       quorate what-if --site-loss berlin
     """
-    loss = get_selected_flag(**losses).replace("_", "-")
-    if loss not in {"", "quorum-loss"}:
-        return show_failure_preview(session, loss, ",".join(require_argument(names or None, "NAME")))
+    loss = get_selected_flag(**losses)
+    if loss in NAMED_LOSSES:
+        return session.show(session.call(NAMED_LOSSES[loss](",".join(require_argument(names or None, "NAME")))))
     refuse_options("without --node-loss, --site-loss or --domain-loss", "names")
-    if loss:
-        return show_failure_preview(session, loss)
-    session.show(session.cluster.fetch(Forecast, "forecast", timeout_s=FORECAST_TIMEOUT_S))
-
-
-def show_failure_preview(session: Session, *path: str) -> None:
-    """Print the predicted effects of a failure. `path` is the API route after `/v1/what-if`."""
-    session.show(session.cluster.fetch(Preview, "what-if", *path, timeout_s=FORECAST_TIMEOUT_S))
+    session.show(session.call(api.PREVIEW_QUORUM_LOSS()) if loss else session.call(api.FORECAST()))

@@ -13,12 +13,9 @@ from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret_files, secret_file_option
 from quorate.cli.session import Session, modifying_command, read_only_command, refuse_options, reject_empty
 from quorate.model.problems import Refused, error
+from quorate.schema import api
 from quorate.schema.alerts import (
-    AlertList,
     AlertReceiverChange,
-    AlertReceiverList,
-    AlertReceiverView,
-    AlertTestResult,
     NewAlertReceiver,
 )
 
@@ -142,7 +139,7 @@ def create(
         secrets=read_secret_files(secrets),
     )
     session.finish(
-        session.change("POST", "alert-receivers", body=request), f"created; try it: quorate alert test {name}"
+        session.change(api.CREATE_ALERT_RECEIVER(body=request)), f"created; try it: quorate alert test {name}"
     )
 
 
@@ -193,7 +190,7 @@ def set_receiver(
         alive_every_s=alive_every_s,
         secrets=dict(read_secret_files(secrets)),
     )
-    session.finish(session.change("PATCH", "alert-receivers", name, body=request), "changed")
+    session.finish(session.change(api.CHANGE_ALERT_RECEIVER(name, body=request)), "changed")
 
 
 @alert.command()
@@ -206,7 +203,7 @@ def delete(session: Session, name: str) -> None:
     Example:
       quorate alert delete ops
     """
-    session.finish(session.change("DELETE", "alert-receivers", name), "deleted")
+    session.finish(session.change(api.DELETE_ALERT_RECEIVER(name)), "deleted")
 
 
 @alert.command("list")
@@ -226,11 +223,11 @@ def list_receivers(session: Session, name: str | None, history: bool) -> None:
     """
     if history:
         refuse_options("with --history", "name")
-        session.show(session.fetch(AlertList, "alerts"))
+        session.show(session.call(api.LIST_ALERTS()))
     elif name is None:
-        session.show(session.fetch(AlertReceiverList, "alert-receivers"))
+        session.show(session.call(api.LIST_ALERT_RECEIVERS()))
     else:
-        session.show(session.fetch(AlertReceiverView, "alert-receivers", name))
+        session.show(session.call(api.SHOW_ALERT_RECEIVER(name)))
 
 
 @alert.command("test")
@@ -246,6 +243,6 @@ def send_test_alert(session: Session, name: str) -> None:
     Example:
       quorate alert test ops
     """
-    found = session.cluster.request(AlertTestResult, "POST", "alert-receivers", name, "test")
+    found = session.call(api.TEST_ALERT_RECEIVER(name))
     session.show(found)
     sys.exit(ExitStatus.OK if found.succeeded else ExitStatus.FAILED)

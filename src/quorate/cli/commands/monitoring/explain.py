@@ -8,11 +8,12 @@ from quorate.cli.completion import ObjectNameType
 from quorate.cli.session import Session, read_only_command, require_argument
 from quorate.model.base import Value, replace
 from quorate.model.problems import Refused, error, quote_name
-from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
+from quorate.schema import api
+from quorate.schema.api_operation import ApiOperation, NoInput
 
 
 @click.command()
-@click.argument("kind", metavar="[group|node|resource]", type=ObjectNameType("groups"), required=False)
+@click.argument("kind", metavar="[group|node|resource]", type=ObjectNameType(api.LIST_GROUPS), required=False)
 @click.argument("name", metavar="NAME", type=ObjectNameType(), required=False)
 @read_only_command
 def explain(session: Session, kind: str | None, name: str | None) -> None:
@@ -30,21 +31,21 @@ def explain(session: Session, kind: str | None, name: str | None) -> None:
       quorate explain web/server
       quorate explain node node1
     """
-    views: dict[str, type[Value]] = {
-        "group": GroupExplanation,
-        "node": NodeExplanation,
-        "resource": ResourceExplanation,
+    views: dict[str, ApiOperation[NoInput, Value]] = {
+        "group": api.EXPLAIN_GROUP,
+        "node": api.EXPLAIN_NODE,
+        "resource": api.EXPLAIN_RESOURCE,
     }
     if name is None:
         name = require_argument(kind, "NAME")
         kind = "resource" if "/" in name else None
     if kind is not None:
         kind = click.Choice(tuple(views)).convert(kind, None, click.get_current_context())
-        return session.show(session.fetch(views[kind], f"{kind}s", name, "explanation"))
+        return session.show(session.call(views[kind](name)))
     remedies = list[str]()
-    for tried, view in views.items():
+    for view in views.values():
         try:
-            return session.show(session.fetch(view, f"{tried}s", name, "explanation"))
+            return session.show(session.call(view(name)))
         except Refused as refused:
             if refused.problems[0].code != "name_unknown":
                 raise

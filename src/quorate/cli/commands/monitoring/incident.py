@@ -5,7 +5,8 @@ from __future__ import annotations
 import click
 
 from quorate.cli.session import Session, modifying_command, read_only_command, reject_empty
-from quorate.schema.incidents import IncidentList, IncidentView, NewIncidentNote
+from quorate.schema import api
+from quorate.schema.incidents import NewIncidentNote
 
 
 @click.group()
@@ -30,8 +31,7 @@ def list_incidents(session: Session, group: str, limit: int | None) -> None:
     Example:
       quorate incident list --group web --limit 5
     """
-    query = {**({"group": group} if group else {}), **({"limit": str(limit)} if limit else {})}
-    session.show(session.fetch(IncidentList, "incidents", query=query))
+    session.show(session.call(api.LIST_INCIDENTS(group=group, limit=limit)))
 
 
 @incident.command("show")
@@ -47,7 +47,7 @@ def show(session: Session, incident_id: str) -> None:
     Example:
       quorate incident show
     """
-    session.show(session.fetch(IncidentView, "incidents", incident_id))
+    session.show(session.call(api.SHOW_INCIDENT(incident_id)))
 
 
 @incident.command("note")
@@ -63,5 +63,5 @@ def add_note(session: Session, incident_id: str, text: str) -> None:
     Example:
       quorate incident note 55 "The power supply of node2 was broken. It is replaced."
     """
-    changed = session.change("POST", "incidents", incident_id, "notes", body=NewIncidentNote(text=text))
+    changed = session.change(api.ADD_INCIDENT_NOTE(incident_id, body=NewIncidentNote(text=text)))
     session.finish(changed, "note added")

@@ -13,8 +13,7 @@ from quorate.cli.session import DAEMON_RESTART_TIMEOUT_S, Session, print_problem
 from quorate.cli.terminal import echo, echo_json
 from quorate.model.base import replace, to_builtins_with_defaults
 from quorate.model.problems import Refused, warning
-from quorate.schema.objects import GroupView
-from quorate.schema.resources import JobRunList
+from quorate.schema import api
 from quorate.schema.support import LogLine, ResourceLog
 
 LOG_POLL_INTERVAL_S: Final = 1.0
@@ -22,7 +21,7 @@ MAX_LOG_LINES: Final = 1000
 
 
 @click.command()
-@click.argument("name", metavar="GROUP|RESOURCE", type=ObjectNameType("resources"))
+@click.argument("name", metavar="GROUP|RESOURCE", type=ObjectNameType(api.LIST_RESOURCES))
 @click.option("-f", "--follow", is_flag=True, help="Keep printing new lines, also after a failover.")
 @click.option(
     "-n",
@@ -49,7 +48,7 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
     """
     if runs:
         refuse_options("with --runs", "follow", "limit")
-        return session.show(session.fetch(JobRunList, "resources", name, "runs"))
+        return session.show(session.call(api.LIST_JOB_RUNS(name)))
     session.retry_for_s = DAEMON_RESTART_TIMEOUT_S if follow else 0.0
     cursors = {name: ""}
     try:
@@ -58,7 +57,7 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
         # A name without a slash is usually a service, so the error for an unknown group suggests better names.
         if refused.problems[0].code not in {"name_of_a_group", "name_unknown"} or "/" in name:
             raise
-        cursors = {one.full_name: "" for one in session.fetch(GroupView, "groups", name).resources}
+        cursors = {one.full_name: "" for one in session.call(api.SHOW_GROUP(name)).resources}
         found = _read(session, cursors, limit)
     if session.as_json and not follow:
         return session.print_json(found)
@@ -84,8 +83,7 @@ def _read(session: Session, cursors: dict[str, str], limit: int) -> ResourceLog:
     """Fetch and merge new log lines. `cursors` maps resource names to log positions, and is updated."""
     lines, silent = list[LogLine](), set[str]()
     for name, after in cursors.items():
-        query = {"limit": str(limit), **({"after": after} if after else {})}
-        found = session.fetch(ResourceLog, "resources", name, "log", query=query)
+        found = session.call(api.READ_RESOURCE_LOG(name, limit=limit, after=after))
         cursors[name] = found.after
         if len(cursors) == 1:
             return found

@@ -11,7 +11,7 @@ from quorate.cli.session import Session, read_only_command, refuse_options
 from quorate.cli.terminal import echo
 from quorate.model.problems import Severity
 from quorate.output.views import status_page
-from quorate.schema.objects import ClusterStatus
+from quorate.schema import api
 
 
 @click.command()
@@ -33,7 +33,7 @@ def status(session: Session, check: bool, verbose: bool) -> None:
     """
     session.warns_if_outdated = False  # the status lists this problem itself
     if not check:
-        return session.show(session.fetch(ClusterStatus, "cluster"), lambda found: status_page(found, verbose=verbose))
+        return session.show(session.call(api.SHOW_CLUSTER()), lambda found: status_page(found, verbose=verbose))
     refuse_options("with --check", "verbose")
     code, summary = _nagios_status(session)
     word = ("OK", "WARNING", "CRITICAL", "UNKNOWN")[code]
@@ -46,7 +46,7 @@ def status(session: Session, check: bool, verbose: bool) -> None:
 
 def _nagios_status(session: Session) -> tuple[int, str]:
     try:
-        found = session.fetch(ClusterStatus, "cluster")
+        found = session.call(api.SHOW_CLUSTER())
     except Exception as failure:
         if (known := classify_exception(failure)) is None:
             raise

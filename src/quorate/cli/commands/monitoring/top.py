@@ -10,7 +10,7 @@ import click
 from quorate.cli.session import Session, fullscreen_command
 from quorate.cli.terminal import use_fixed_width_replacements
 from quorate.model.problems import Refused, error
-from quorate.schema.objects import WhoAmI
+from quorate.schema import api
 
 
 @click.command()
@@ -31,7 +31,7 @@ def top(session: Session) -> None:
         stream is not None and stream.isatty() for stream in streams
     ):
         raise Refused([error("terminal_needed")])
-    session.fetch(WhoAmI, "me")  # without a cluster, fail like any other command
+    session.call(api.WHO_AM_I())  # without a cluster, fail like any other command
     session.close()
     from quorate.cli.top.app import TopApp
 

@@ -10,7 +10,8 @@ import click
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, modifying_command, read_only_command, reject_empty
-from quorate.schema.checks import CheckChange, CheckList, CheckView, NewCheck
+from quorate.schema import api
+from quorate.schema.checks import CheckChange, NewCheck
 
 
 @click.group(cls=PropertyCommandGroup)
@@ -69,7 +70,7 @@ def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: AN
     """
     request = NewCheck(name=name, **{own: value for own, value in settings.items() if value is not None})
     done = f"created; use it: quorate group set GROUP needs_checks={name}"
-    session.finish(session.change("POST", "checks", body=request), done)
+    session.finish(session.change(api.CREATE_CHECK(body=request)), done)
 
 
 @check.command("set")
@@ -92,7 +93,7 @@ def set_check(session: Session, /, name: str, targets: tuple[str, ...], **settin
       quorate node check set gateway --interval 1s --failures 5
     """
     request = CheckChange(targets=targets or None, **settings)
-    session.finish(session.change("PATCH", "checks", name, body=request), "changed")
+    session.finish(session.change(api.CHANGE_CHECK(name, body=request)), "changed")
 
 
 @check.command()
@@ -105,7 +106,7 @@ def delete(session: Session, name: str) -> None:
     Example:
       quorate node check delete gateway
     """
-    session.finish(session.change("DELETE", "checks", name), "deleted")
+    session.finish(session.change(api.DELETE_CHECK(name)), "deleted")
 
 
 @check.command("list")
@@ -121,4 +122,4 @@ def list_checks(session: Session, name: str | None) -> None:
       quorate node check list
       quorate node check list gateway
     """
-    session.show(session.fetch(CheckList, "checks") if name is None else session.fetch(CheckView, "checks", name))
+    session.show(session.call(api.LIST_CHECKS()) if name is None else session.call(api.SHOW_CHECK(name)))

@@ -14,7 +14,8 @@ from quorate.cli.secret_files import read_secret_files, secret_file_option
 from quorate.cli.session import Session, modifying_command, parse_pairs, read_only_command, reject_empty
 from quorate.model.problems import Refused, error
 from quorate.model.security.secret_rule import is_secret_name
-from quorate.schema.fencing import FenceDeviceChange, FenceDeviceList, FenceDeviceView, FenceTestResult, NewFenceDevice
+from quorate.schema import api
+from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice
 
 
 @click.group(cls=PropertyCommandGroup)
@@ -38,9 +39,7 @@ def list_devices(session: Session, name: str | None) -> None:
       quorate fence list
       quorate fence list ipmi-node2
     """
-    session.show(
-        session.fetch(FenceDeviceList, "fence") if name is None else session.fetch(FenceDeviceView, "fence", name)
-    )
+    session.show(session.call(api.LIST_FENCE_DEVICES()) if name is None else session.call(api.SHOW_FENCE_DEVICE(name)))
 
 
 @fence.command()
@@ -141,7 +140,7 @@ def create(
         retries=retries,
         timeout_s=call_timeout_s,
     )
-    session.finish(session.change("POST", "fence", body=request), f"created; try it: quorate fence test {name}")
+    session.finish(session.change(api.CREATE_FENCE_DEVICE(body=request)), f"created; try it: quorate fence test {name}")
 
 
 @fence.command("set")
@@ -206,7 +205,9 @@ def set_parameters(
         retries=retries,
         timeout_s=call_timeout_s,
     )
-    session.finish(session.change("PATCH", "fence", name, body=request), f"changed; try it: quorate fence test {name}")
+    session.finish(
+        session.change(api.CHANGE_FENCE_DEVICE(name, body=request)), f"changed; try it: quorate fence test {name}"
+    )
 
 
 @fence.command()
@@ -221,7 +222,7 @@ def delete(session: Session, name: str) -> None:
     Example:
       quorate fence delete ipmi-node2
     """
-    session.finish(session.change("DELETE", "fence", name), "deleted")
+    session.finish(session.change(api.DELETE_FENCE_DEVICE(name)), "deleted")
 
 
 @fence.command("test")
@@ -237,7 +238,7 @@ def try_fence_device(session: Session, name: str) -> None:
     Example:
       quorate fence test ipmi-node2
     """
-    found = session.fetch(FenceTestResult, "fence", name, "test")
+    found = session.call(api.TEST_FENCE_DEVICE(name))
     session.show(found)
     sys.exit(ExitStatus.OK if found.succeeded else ExitStatus.FAILED)
 

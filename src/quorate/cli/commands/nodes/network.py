@@ -8,8 +8,7 @@ from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
 from quorate.cli.session import Session, get_selected_flag, modifying_command, read_only_command, refuse_options
 from quorate.model.cluster.topology import NETWORK_ROLES
-from quorate.schema.networks import HeartbeatPathMatrix
-from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, NetworkView
+from quorate.schema import api
 
 
 @click.group(cls=PropertyCommandGroup)
@@ -36,15 +35,13 @@ def list_networks(session: Session, name: str | None, interfaces: bool, matrix: 
     """
     if get_selected_flag(interfaces=interfaces, matrix=matrix) == "matrix":
         refuse_options("with --matrix", "name")
-        session.show(session.fetch(HeartbeatPathMatrix, "paths"))
+        session.show(session.call(api.LIST_PATHS()))
     elif name is None:
-        session.show(
-            session.fetch(InterfaceList, "interfaces") if interfaces else session.fetch(NetworkList, "networks")
-        )
+        session.show(session.call(api.LIST_INTERFACES()) if interfaces else session.call(api.LIST_NETWORKS()))
     elif interfaces:
-        session.show(session.fetch(InterfaceView, "interfaces", name))
+        session.show(session.call(api.SHOW_INTERFACE(name)))
     else:
-        session.show(session.fetch(NetworkView, "networks", name))
+        session.show(session.call(api.SHOW_NETWORK(name)))
 
 
 @network.command("set")
@@ -95,4 +92,4 @@ def set_network(
     """
     given = [*properties, *(f"{option}={value}" for option, value in common.items() if value is not None)]
     kind = "interface" if interface else "network"
-    change_properties(session, kind, "--set", given, f"{kind}s", name)
+    change_properties(session, kind, "--set", given, name)

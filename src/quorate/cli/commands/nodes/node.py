@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.commands.failover_tests.what_if import show_failure_preview
 from quorate.cli.commands.maintenance import node_maintenance
-from quorate.cli.commands.nodes.this_machine import cleanup, join, renew_certificate, run, state
 from quorate.cli.prompts import prompt
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
@@ -23,17 +21,26 @@ from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Refused, error, quote_name
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import is_locked
+from quorate.schema import api
 from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest, RebuildMemberRequest, ResumeRequest
-from quorate.schema.objects import NodeList, NodeView
+
+LAZY_SUBCOMMANDS = {
+    "check": "nodes.check:check",
+    "cleanup": "nodes.this_machine:cleanup",
+    "join": "nodes.this_machine:join",
+    "renew-certificate": "nodes.this_machine:renew_certificate",
+    "run": "nodes.this_machine:run",
+    "state": "nodes.this_machine:state",
+}
+"""The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
 
 
-@click.group(cls=PropertyCommandGroup, lazy_subcommands={"check": "nodes.check:check"})
+@click.group(cls=PropertyCommandGroup, lazy_subcommands=LAZY_SUBCOMMANDS)
 def node() -> None:
     """Add, run, pause, drain, stop, restart and evict nodes."""
 
 
-for _command in (join, run, renew_certificate, state, cleanup, node_maintenance):
-    node.add_command(_command)
+node.add_command(node_maintenance)
 
 
 @node.command("list")
@@ -45,7 +52,7 @@ def list_nodes(session: Session) -> None:
     Example:
       quorate node list
     """
-    session.show(session.fetch(NodeList, "nodes"))
+    session.show(session.call(api.LIST_NODES()))
 
 
 @node.command()
@@ -59,7 +66,7 @@ def show(session: Session, name: str, with_defaults: bool) -> None:
     Example:
       quorate node show node2
     """
-    session.show(session.fetch(NodeView, "nodes", name, query={"all": "true"} if with_defaults else None))
+    session.show(session.call(api.SHOW_NODE(name, all=with_defaults)))
 
 
 @node.command()
@@ -74,7 +81,7 @@ def pause(session: Session, name: str) -> None:
     Example:
       quorate node pause node2
     """
-    session.finish(session.change("POST", "nodes", name, "pause"), "paused")
+    session.finish(session.change(api.PAUSE_NODE(name)), "paused")
 
 
 @node.command()
@@ -103,11 +110,11 @@ def resume(session: Session, name: str, failback: str, from_quarantine: bool) ->
     """
     if from_quarantine:
         refuse_options("with --from-quarantine", "failback")
-        had_one = session.fetch(NodeView, "nodes", name).quarantined_until
+        had_one = session.call(api.SHOW_NODE(name)).quarantined_until
         done = "the quarantine has ended" if had_one else "was not in quarantine; its earlier failures no longer count"
-        session.finish(session.change("POST", "nodes", name, "clear-quarantine"), done)
+        session.finish(session.change(api.CLEAR_QUARANTINE(name)), done)
     parameters = ResumeRequest(failback=failback)
-    session.finish(session.change("POST", "nodes", name, "resume", body=parameters), "takes groups again")
+    session.finish(session.change(api.RESUME_NODE(name, body=parameters)), "takes groups again")
 
 
 @node.command()
@@ -132,7 +139,7 @@ def drain(session: Session, name: str, target: str) -> None:
     Example:
       quorate node drain node2 --wait
     """
-    changed = session.change("POST", "nodes", name, "drain", body=DrainRequest(target=target))
+    changed = session.change(api.DRAIN_NODE(name, body=DrainRequest(target=target)))
     session.finish(changed, "drained", "paused; its groups are moving away")
 
 
@@ -149,7 +156,7 @@ def stop(session: Session, name: str) -> None:
     Example:
       quorate node stop node2 --wait
     """
-    changed = session.change("POST", "nodes", name, "stop")
+    changed = session.change(api.STOP_NODE(name))
     if session.wait_s is not None and changed.outcome == "accepted":
         # The stopping node itself has responded, so it cannot report that it has stopped.
         here = _is_this_machine(name)
@@ -171,7 +178,7 @@ def upgrade(session: Session, name: str | None) -> None:
       quorate node upgrade node2 --wait
     """
     session.retry_for_s = DAEMON_RESTART_TIMEOUT_S  # the responding daemon may be the one that is replaced
-    changed = session.change("POST", "nodes", name or _local_node_name(), "upgrade")
+    changed = session.change(api.UPGRADE_NODE(name or _local_node_name()))
     session.finish(changed, "upgraded", "is being upgraded; its groups run on")
 
 
@@ -188,8 +195,8 @@ def restart(session: Session, name: str) -> None:
     Example:
       quorate node restart node2 --wait
     """
-    previous = session.fetch(NodeView, "nodes", name).incarnation
-    changed = session.change("POST", "nodes", name, "restart")
+    previous = session.call(api.SHOW_NODE(name)).incarnation
+    changed = session.change(api.RESTART_NODE(name))
     if session.wait_s is not None and changed.outcome == "accepted":  # the node itself has responded
         poll_then_exit(session, changed, "restarted", lambda: has_node_restarted(session, name, previous))
     session.finish(changed, "restarted", "is restarting; its groups move away first")
@@ -215,7 +222,7 @@ def evict(session: Session, name: str, force: bool) -> None:
       quorate node evict node3 --wait
     """
     here = _is_this_machine(name)
-    changed = session.change("POST", "nodes", name, "evict", body=EvictRequest(force=force))
+    changed = session.change(api.EVICT_NODE(name, body=EvictRequest(force=force)))
     if here and session.wait_s is not None and changed.outcome == "accepted":
         poll_then_exit(session, changed, "evicted", _is_evicted)
     session.finish(changed, "evicted", "is being evicted; its groups move away first")
@@ -235,7 +242,7 @@ def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> 
     Example:
       quorate node set node3 site=berlin
     """
-    change_properties(session, "node", "NAME=VALUE", properties, "nodes", name)
+    change_properties(session, "node", "NAME=VALUE", properties, name)
 
 
 @node.command("rebuild-member")
@@ -253,7 +260,7 @@ def rebuild_member(session: Session, name: str, force: bool) -> None:
     Example:
       quorate node rebuild-member node2 --wait
     """
-    changed = session.change("POST", "nodes", name, "rebuild-member", body=RebuildMemberRequest(force=force))
+    changed = session.change(api.REBUILD_MEMBER(name, body=RebuildMemberRequest(force=force)))
     session.finish(changed, "its database member is rebuilt", "its database member is being rebuilt")
 
 
@@ -271,9 +278,9 @@ def fence(session: Session, name: str, yes: bool) -> None:
     Example:
       quorate node fence node2
     """
-    found = session.change("POST", "nodes", name, "fence", preview=True)
+    found = session.change(api.FENCE_NODE(name), dry_run=True)
     if session.preview or not (yes or session.as_json):
-        show_failure_preview(session, "node-loss", found.name)
+        session.show(session.call(api.PREVIEW_NODE_LOSS(found.name)))
     if session.preview:
         return
     if (
@@ -282,7 +289,7 @@ def fence(session: Session, name: str, yes: bool) -> None:
     ):
         raise Refused([error("fence_not_confirmed", given=quote_name(typed), node=found.name)])
     session.wait_s = session.timeout_s
-    session.finish(session.change("POST", "nodes", name, "fence"), "fenced", failed="not fenced")
+    session.finish(session.change(api.FENCE_NODE(name)), "fenced", failed="not fenced")
 
 
 @node.command("confirm-off")
@@ -302,12 +309,12 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
     Example:
       quorate node confirm-off node2
     """
-    found = session.fetch(NodeView, "nodes", name)
+    found = session.call(api.SHOW_NODE(name))
     known = yes or session.preview
     again = (
         found.name if known else prompt(f"If {with_node_prefix(found.name)} is certainly off, type its name", "--yes")
     )
-    changed = session.change("POST", "nodes", name, "confirm-off", body=ConfirmPowerOffRequest(name=again))
+    changed = session.change(api.CONFIRM_OFF(name, body=ConfirmPowerOffRequest(name=again)))
     session.finish(changed, "declared down; its groups can start on other nodes", "confirmed off")
 
 

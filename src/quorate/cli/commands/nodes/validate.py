@@ -37,10 +37,8 @@ from quorate.node.config.settings import load
 from quorate.node.validation.joining import RunningCluster
 from quorate.output.validation import validation_page
 from quorate.runtime.command_lines import python_module_argv
-from quorate.schema.objects import ClusterStatus
+from quorate.schema import api, internal_api
 from quorate.schema.probes import JoinValidationRequest, JoinValidationResponse
-from quorate.schema.quorum import QuorumView
-from quorate.schema.validation import ValidationReport
 from quorate.wire.probe_permit import MAC_KEY_BYTES, NONCE_BYTES, create_permit
 
 if TYPE_CHECKING:
@@ -144,7 +142,7 @@ def validate(
         )
     else:
         refuse_options("in a running cluster", "storage")
-        report = session.fetch(ValidationReport, "validation")
+        report = session.call(api.VALIDATE_CLUSTER())
     if html:
         from quorate.web.validation_report import report_as_html
 
@@ -186,15 +184,15 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
         raise Refused([error("validation_not_on_a_node", problem=problem.strerror)]) from problem
 
     def ask(check: JoinValidationRequest) -> JoinValidationResponse:
-        return session.cluster.request(JoinValidationResponse, "POST", "validation", "joining", body=check)
+        return session.call(internal_api.VALIDATE_JOINING_MACHINES(body=check))
 
     cluster = RunningCluster(
-        status=session.fetch(ClusterStatus, "cluster"),
-        report=session.fetch(ValidationReport, "validation"),
+        status=session.call(api.SHOW_CLUSTER()),
+        report=session.call(api.VALIDATE_CLUSTER()),
         permit=create_permit(os.urandom(NONCE_BYTES), key).hex(),
         send=ask,
     )
-    quorum = session.fetch(QuorumView, "quorum")
+    quorum = session.call(api.SHOW_QUORUM())
     shared = (quorum.path,) if quorum.kind in {"directory", "block_device"} else ()
     return cluster, tuple(dict.fromkeys((*storage, *shared)))
 

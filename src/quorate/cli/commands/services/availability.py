@@ -6,7 +6,7 @@ import click
 
 from quorate.cli.session import Session, read_only_command, reject_empty
 from quorate.output.availability import availability_page
-from quorate.schema.availability import AvailabilityList
+from quorate.schema import api
 
 
 @click.command()
@@ -28,5 +28,4 @@ def availability(session: Session, month: str) -> None:
     Example:
       quorate group availability --month 2026-12
     """
-    query = {"month": month} if month else None
-    session.show(session.fetch(AvailabilityList, "availability", query=query), availability_page)
+    session.show(session.call(api.LIST_AVAILABILITY(month=month)), availability_page)

@@ -7,7 +7,8 @@ import click
 from quorate.cli.session import Session, get_selected_flag, modifying_command, refuse_options, require_argument
 from quorate.cli.terminal import print_page
 from quorate.output.page import Page, Section, Table
-from quorate.schema.resources import CheckpointList, NewCheckpoint
+from quorate.schema import api
+from quorate.schema.resources import NewCheckpoint
 
 
 @click.command()
@@ -33,15 +34,13 @@ def checkpoints(session: Session, resource: str, path: str | None, add: bool, re
     """
     if get_selected_flag(add=add, remove=remove) == "add":
         body = NewCheckpoint(path=require_argument(path, "PATH"), secret=secret)
-        session.finish(session.change("POST", "resources", resource, "checkpoints", body=body), "checkpoint added")
+        session.finish(session.change(api.ADD_CHECKPOINT(resource, body=body)), "checkpoint added")
     refuse_options("without --add", "secret")
     if remove:
-        changed = session.change(
-            "DELETE", "resources", resource, "checkpoints", query={"path": require_argument(path, "PATH")}
-        )
+        changed = session.change(api.REMOVE_CHECKPOINT(resource, path=require_argument(path, "PATH")))
         session.finish(changed, "checkpoint removed")
     session.mark_read_only("without --add or --remove", "path")
-    found = session.fetch(CheckpointList, "resources", resource, "checkpoints")
+    found = session.call(api.LIST_CHECKPOINTS(resource))
     if session.as_json:
         return session.print_json(found)
     rows = tuple(

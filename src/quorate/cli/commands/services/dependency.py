@@ -20,9 +20,9 @@ from quorate.cli.session import (
 from quorate.cli.terminal import echo, echo_file_content
 from quorate.output.dependency_graph import dependency_graph
 from quorate.output.page import Page, Section, Table
+from quorate.schema import api
 from quorate.schema.dependencies import (
     DependencyRequest,
-    DependencyResponse,
     DependencyView,
     GroupDependencies,
     OfflineImpactView,
@@ -45,8 +45,8 @@ def depends_on(session: Session, name: str, provider: str, remove: bool) -> None
       quorate resource depends-on site addr
       quorate resource depends-on --remove site addr
     """
-    verb, done = ("remove-dependency", "no longer") if remove else ("add-dependency", "now")
-    changed = session.change("POST", "resources", name, verb, body=DependencyRequest(on=provider))
+    operation, done = (api.REMOVE_DEPENDENCY, "no longer") if remove else (api.ADD_DEPENDENCY, "now")
+    changed = session.change(operation(name, body=DependencyRequest(on=provider)))
     session.finish(changed, f"{done} depends on {provider}")
 
 
@@ -77,24 +77,24 @@ def dependencies(
         _check(session, name, require_argument(provider, "PROVIDER"))
     refuse_options("without --check", "provider")
     if impact:
-        effects = session.fetch(OfflineImpactView, "resources", name, "impact")
+        effects = session.call(api.SHOW_OFFLINE_IMPACT(name))
         session.show(effects, lambda effects: Page((Section(sentences=tuple(format_offline_impact(effects))),)))
     elif group:
-        whole = session.fetch(GroupDependencies, "groups", name, "dependencies")
+        whole = session.call(api.SHOW_GROUP_DEPENDENCIES(name))
         if dot:
             _print_graph(whole)
         else:
             session.show(whole, format_group_dependencies)
     else:
-        found = session.fetch(DependencyView, "resources", name, "dependencies")
+        found = session.call(api.SHOW_DEPENDENCIES(name))
         if dot:
-            _print_graph(session.fetch(GroupDependencies, "groups", found.group, "dependencies"), found.resource)
+            _print_graph(session.call(api.SHOW_GROUP_DEPENDENCIES(found.group)), found.resource)
         else:
             session.show(found, format_dependencies)
 
 
 def _check(session: Session, name: str, provider: str) -> NoReturn:
-    found = session.fetch(DependencyResponse, "resources", name, "can-depend", query={"on": provider})
+    found = session.call(api.CAN_DEPEND(name, on=provider))
     if session.as_json:
         session.print_json(found)
     else:

@@ -18,9 +18,9 @@ from quorate.cli.session import (
 )
 from quorate.model.common_properties import GROUP_SCHEMA, find_common_property
 from quorate.model.problems import Refused, error
+from quorate.schema import api
 from quorate.schema.group_sets import GroupDependencyRequest
 from quorate.schema.groups import MoveRequest, NewGroup
-from quorate.schema.objects import GroupList, GroupView
 
 
 @click.group(cls=PropertyCommandGroup, lazy_subcommands={"availability": "services.availability:availability"})
@@ -86,7 +86,7 @@ def create(
             "--set", properties, lambda given: find_common_property(GROUP_SCHEMA.settable, given)
         ),
     )
-    session.finish(session.change("POST", "groups", body=request), "created")
+    session.finish(session.change(api.CREATE_GROUP(body=request)), "created")
 
 
 @group.command("set")
@@ -103,7 +103,7 @@ def set_properties(session: Session, name: str, properties: tuple[str, ...]) -> 
     Example:
       quorate group set web priority=3000 preferred_owners=node1,node2
     """
-    change_properties(session, "group", "NAME=VALUE", properties, "groups", name)
+    change_properties(session, "group", "NAME=VALUE", properties, name)
 
 
 @group.command()
@@ -138,9 +138,8 @@ def start(session: Session, name: str, now: bool, to: str, accept_loss: bool, ig
       quorate group start web --wait
       quorate group start db --accept-loss --reason "node2 has burnt down"
     """
-    query = {"to": to} if to else {}
     changed = session.change(
-        "POST", "groups", name, "start", query=query, now=now, accept_loss=accept_loss, ignore_locked=ignore_locked
+        api.START_GROUP(name, to=to, now=now, accept_loss=accept_loss, ignore_locked=ignore_locked)
     )
     session.finish(changed, "online", "is starting")
 
@@ -162,7 +161,7 @@ def stop(session: Session, name: str, ignore_locked: bool, force: bool) -> None:
       quorate group stop web --wait
       quorate group stop proxy@node2 --wait
     """
-    changed = session.change("POST", "groups", name, "stop", ignore_locked=ignore_locked, force=force)
+    changed = session.change(api.STOP_GROUP(name, ignore_locked=ignore_locked, force=force))
     session.finish(changed, "offline", "is stopping")
 
 
@@ -180,7 +179,7 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
     Example:
       quorate group restart web --wait
     """
-    changed = session.change("POST", "groups", name, "restart", ignore_locked=ignore_locked)
+    changed = session.change(api.RESTART_GROUP(name, ignore_locked=ignore_locked))
     session.finish(changed, "restarted", "is restarting", failed="did not start again on its node")
 
 
@@ -226,9 +225,9 @@ def move(
     """
     if cancel:
         refuse_options("with --cancel", "to", "return_on_error", "queue", "ignore_locked")
-        session.finish(session.change("POST", "groups", name, "cancel-move"), "the move is cancelled")
+        session.finish(session.change(api.CANCEL_MOVE(name)), "the move is cancelled")
     request = MoveRequest(to=to, return_on_error=return_on_error, queue=queue)
-    changed = session.change("POST", "groups", name, "move", body=request, ignore_locked=ignore_locked)
+    changed = session.change(api.MOVE_GROUP(name, body=request, ignore_locked=ignore_locked))
     session.finish(changed, "moved", "is being moved", failed="the move has failed")
 
 
@@ -251,7 +250,7 @@ def depends_on(session: Session, name: str, expression: str) -> None:
       quorate group depends-on web db
     """
     request = GroupDependencyRequest(depends_on=expression)
-    session.finish(session.change("PUT", "groups", name, "dependency", body=request), "changed")
+    session.finish(session.change(api.SET_GROUP_DEPENDENCY(name, body=request)), "changed")
 
 
 group.add_command(group_maintenance)
@@ -277,11 +276,11 @@ def delete(session: Session, name: str, force: bool, stops: bool, yes: bool, ign
     """
     if not stops:
         refuse_options("without --stop", "yes", "ignore_locked")
-        session.finish(session.change("DELETE", "groups", name, with_resources=force), "deleted")
+        session.finish(session.change(api.DELETE_GROUP(name, with_resources=force)), "deleted")
     if not yes and not session.preview:
         raise Refused([error("group_deletion_not_confirmed", group=name)])
     session.wait_s = session.timeout_s
-    session.finish(session.change("POST", "groups", name, "destroy", ignore_locked=ignore_locked), "destroyed")
+    session.finish(session.change(api.DESTROY_GROUP(name, ignore_locked=ignore_locked)), "destroyed")
 
 
 @group.command("list")
@@ -297,7 +296,7 @@ def list_groups(session: Session, text: str) -> None:
       quorate group list
       quorate group list shop
     """
-    session.show(session.fetch(GroupList, "groups", query={"text": text} if text else None))
+    session.show(session.call(api.LIST_GROUPS(text=text)))
 
 
 @group.command()
@@ -313,4 +312,4 @@ def show(session: Session, name: str, with_defaults: bool) -> None:
     Example:
       quorate group show web
     """
-    session.show(session.fetch(GroupView, "groups", name, query={"all": "true"} if with_defaults else None))
+    session.show(session.call(api.SHOW_GROUP(name, all=with_defaults)))

@@ -6,7 +6,7 @@ import click
 
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.session import Session, ignore_locked_option, modifying_command, read_only_command
-from quorate.schema.objects import ResourceList, ResourceView
+from quorate.schema import api
 from quorate.schema.resources import MoveResourceRequest
 
 LAZY_SUBCOMMANDS = {
@@ -46,7 +46,7 @@ def start(session: Session, name: str, ignore_locked: bool) -> None:
     Example:
       quorate resource start site --wait
     """
-    changed = session.change("POST", "resources", name, "start", ignore_locked=ignore_locked)
+    changed = session.change(api.START_RESOURCE(name, ignore_locked=ignore_locked))
     session.finish(changed, "online", "is starting")
 
 
@@ -64,7 +64,7 @@ def stop(session: Session, name: str, ignore_locked: bool) -> None:
     Example:
       quorate resource stop site --wait
     """
-    changed = session.change("POST", "resources", name, "stop", ignore_locked=ignore_locked)
+    changed = session.change(api.STOP_RESOURCE(name, ignore_locked=ignore_locked))
     session.finish(changed, "offline", "is stopping")
 
 
@@ -82,7 +82,7 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
     Example:
       quorate resource restart site --wait
     """
-    changed = session.change("POST", "resources", name, "restart", ignore_locked=ignore_locked)
+    changed = session.change(api.RESTART_RESOURCE(name, ignore_locked=ignore_locked))
     session.finish(changed, "restarted", "is restarting", failed="did not start again on its node")
 
 
@@ -99,7 +99,7 @@ def fail(session: Session, name: str) -> None:
     Example:
       quorate resource fail site --reason "failover test"
     """
-    session.finish(session.change("POST", "resources", name, "fail"), "treated as failed", "is being treated as failed")
+    session.finish(session.change(api.FAIL_RESOURCE(name)), "treated as failed", "is being treated as failed")
 
 
 @resource.command()
@@ -120,7 +120,7 @@ def delete(session: Session, name: str, force: bool) -> None:
     Example:
       quorate resource delete site
     """
-    session.finish(session.change("DELETE", "resources", name, drop_dependencies=force), "deleted")
+    session.finish(session.change(api.DELETE_RESOURCE(name, drop_dependencies=force)), "deleted")
 
 
 @resource.command("move-to-group")
@@ -137,7 +137,7 @@ def move_to_group(session: Session, name: str, group: str) -> None:
     Example:
       quorate resource move-to-group site shop
     """
-    changed = session.change("POST", "resources", name, "group", body=MoveResourceRequest(group=group))
+    changed = session.change(api.MOVE_TO_GROUP(name, body=MoveResourceRequest(group=group)))
     session.finish(changed, f"is now in group {group}")
 
 
@@ -154,7 +154,7 @@ def list_resources(session: Session, text: str) -> None:
       quorate resource list
       quorate resource list shop
     """
-    session.show(session.fetch(ResourceList, "resources", query={"text": text} if text else None))
+    session.show(session.call(api.LIST_RESOURCES(text=text)))
 
 
 @resource.command()
@@ -171,4 +171,4 @@ def show(session: Session, name: str, with_defaults: bool) -> None:
     Example:
       quorate resource show web/site
     """
-    session.show(session.fetch(ResourceView, "resources", name, query={"all": "true"} if with_defaults else None))
+    session.show(session.call(api.SHOW_RESOURCE(name, all=with_defaults)))

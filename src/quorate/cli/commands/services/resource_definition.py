@@ -22,7 +22,7 @@ from quorate.cli.session import Session, ignore_agent_option, modifying_command,
 from quorate.model.problems import Problem
 from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
-from quorate.schema.objects import ResourceView
+from quorate.schema import api
 from quorate.schema.preflight import ResourcePreflightRequest, preflight_request
 from quorate.schema.resources import CopyRequest, NewResource, ResourceChange
 
@@ -109,7 +109,7 @@ def create(
         starts_after=tuple(entry for names in after for entry in split_names(names)),
     )
     found = run_preflight(session, preflight_request(request))
-    changed = session.change("POST", "resources", body=request, ignore_agent=ignore_agent)
+    changed = session.change(api.CREATE_RESOURCE(body=request, ignore_agent=ignore_agent))
     session.finish(with_preflight_warnings(prompt_for_lease(session, changed), found), "created")
 
 
@@ -175,7 +175,7 @@ def set_properties(
     """
     named = tuple(entry for owner in owners for entry in split_names(owner))
     order = tuple(entry for names in after for entry in split_names(names))
-    current = session.fetch(ResourceView, "resources", name)
+    current = session.call(api.SHOW_RESOURCE(name))
     find = make_type_property_lookup(session, current.type)
     private, shared = parse_resource_properties(properties, secrets, common, find)
     request = ResourceChange(
@@ -201,7 +201,7 @@ def set_properties(
             for one in run_preflight(session, question)
             if one.where in places or not one.where or one.code == "path_unsafe_on_nodes"
         )
-    changed = session.change("PATCH", "resources", name, body=request, ignore_agent=ignore_agent)
+    changed = session.change(api.CHANGE_RESOURCE(name, body=request, ignore_agent=ignore_agent))
     session.finish(with_preflight_warnings(changed, found), "changed")
 
 
@@ -265,6 +265,4 @@ def copy(
         if properties
         else {},
     )
-    session.finish(
-        session.change("POST", "resources", name, "copy", body=request), f"created as a copy of {name}; it is offline"
-    )
+    session.finish(session.change(api.COPY_RESOURCE(name, body=request)), f"created as a copy of {name}; it is offline")

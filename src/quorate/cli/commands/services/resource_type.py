@@ -16,7 +16,8 @@ from quorate.cli.session import Session, local_command, modifying_command, read_
 from quorate.cli.terminal import echo
 from quorate.model.problems import Refused, error, quote_name
 from quorate.model.resources.resource_type import resolve_properties
-from quorate.schema.resource_types import RegisterTypeRequest, TypeCheck, TypeCheckResult, TypeList, TypeView
+from quorate.schema import api
+from quorate.schema.resource_types import RegisterTypeRequest, TypeCheck, TypeCheckResult
 
 
 @click.group("type", cls=PropertyCommandGroup)
@@ -36,7 +37,7 @@ def list_types(session: Session, text: str) -> None:
     Example:
       quorate resource type list nginx
     """
-    session.show(session.fetch(TypeList, "resource-types", query={"text": text} if text else None))
+    session.show(session.call(api.LIST_TYPES(text=text)))
 
 
 @resource_type.command("show")
@@ -51,7 +52,7 @@ def show_type(session: Session, name: str) -> None:
     Example:
       quorate resource type show generic_application
     """
-    session.show(session.fetch(TypeView, "resource-types", name))
+    session.show(session.call(api.SHOW_TYPE(name)))
 
 
 @resource_type.command("register")
@@ -84,7 +85,7 @@ def register_type(session: Session, file: str) -> None:
         raise Refused([error("file_not_readable", source=f"file {quote_name(file)}", problem=why)]) from problem
     if not session.preview:
         session.wait_s = session.timeout_s  # the next command usually needs the type
-    session.finish(session.change("PUT", "resource-types", path.stem, body=request), "registered")
+    session.finish(session.change(api.REGISTER_TYPE(path.stem, body=request)), "registered")
 
 
 @resource_type.command("unregister")
@@ -99,7 +100,7 @@ def unregister_type(session: Session, name: str) -> None:
     Example:
       quorate resource type unregister static_site
     """
-    session.finish(session.change("DELETE", "resource-types", name), "unregistered")
+    session.finish(session.change(api.UNREGISTER_TYPE(name)), "unregistered")
 
 
 @resource_type.command("check")

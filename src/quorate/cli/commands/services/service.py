@@ -44,8 +44,9 @@ from quorate.output.service_templates import (
     service_creation_requests,
     virtual_ip_group_name,
 )
+from quorate.schema import api
 from quorate.schema.changes import BatchRequest
-from quorate.schema.objects import ClusterStatus, GroupList, GroupView, ResourceView
+from quorate.schema.objects import GroupView, ResourceView
 from quorate.schema.preflight import preflight_request
 from quorate.schema.resources import NewResource
 
@@ -164,13 +165,13 @@ def add(
     try:
         if not (no_start or session.preview):
             if not session.as_json:  # a refusal must come before the announcement
-                session.change("POST", "changes", body=request, ignore_agent=ignore_agent, preview=True)
+                session.change(api.APPLY_BATCH(body=request, ignore_agent=ignore_agent), dry_run=True)
                 echo_progress_line(f"creating and starting {name}: {', '.join(one.name for one in resources)}")
             source = click.get_current_context().get_parameter_source("timeout_s")
             session.wait_s = (
                 FIRST_START_TIMEOUT_S if source is click.core.ParameterSource.DEFAULT else session.timeout_s
             )
-        changed = session.change("POST", "changes", body=request, ignore_agent=ignore_agent)
+        changed = session.change(api.APPLY_BATCH(body=request, ignore_agent=ignore_agent))
     except Refused as refused:
         raise Refused([_with_resource_location(one, resources) for one in refused.problems]) from None
     changed = with_preflight_warnings(prompt_for_lease(session, changed), found)
@@ -241,7 +242,7 @@ def _with_properties(
 def _configure_replicated_disk(session: Session, disk: NewResource, properties: tuple[str, ...]) -> NewResource:
     """Return the replicated disk with `properties` applied. Its possible owners default to all nodes."""
     private, _ = parse_resource_properties(properties, (), {}, make_type_property_lookup(session, disk.type))
-    owners = disk.possible_owners or tuple(node.name for node in session.fetch(ClusterStatus, "cluster").nodes)
+    owners = disk.possible_owners or tuple(node.name for node in session.call(api.SHOW_CLUSTER()).nodes)
     return replace(disk, properties=disk.properties | private, possible_owners=owners)
 
 
@@ -251,8 +252,8 @@ def _with_resource_location(problem: Problem, resources: tuple[NewResource, ...]
 
 
 def _print_next_steps(session: Session, name: str, front: str, address: str, *, is_started: bool) -> None:
-    group = session.fetch(GroupView, "groups", name)
-    owner = group.owner or session.fetch(GroupView, "groups", front).owner
+    group = session.call(api.SHOW_GROUP(name))
+    owner = group.owner or session.call(api.SHOW_GROUP(front)).owner
     place = f"{name} runs on {location_text(group)}" + (f", at {address.partition('/')[0]}" if address else "")
     place += f", which is on {owner} (group {front})" if front != name else ""
     echo(place if is_started else f"{name} is created, and offline")
@@ -261,7 +262,7 @@ def _print_next_steps(session: Session, name: str, front: str, address: str, *, 
         echo(f"  {_psql_login_command(database)}")
     if is_started and any(one.type == REPLICATED_DISK_TYPE for one in group.resources):
         echo(f"the other node can take over when it has its copy of the disk: quorate group show {quote(name)}")
-    for problem in session.fetch(ClusterStatus, "cluster").problems:
+    for problem in session.call(api.SHOW_CLUSTER()).problems:
         if problem.where == f"group.{group.name}" and problem.code in {"watchdog_missing", "fence_device_missing"}:
             print_problem(problem)
     if not is_started:
@@ -297,10 +298,10 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
       quorate remove web
       quorate remove db --dry-run
     """
-    group = session.fetch(GroupView, "groups", name)
+    group = session.call(api.SHOW_GROUP(name))
     fronts = [
         one
-        for one in session.fetch(GroupList, "groups", query={"text": f"{group.name}-address"}).groups
+        for one in session.call(api.LIST_GROUPS(text=f"{group.name}-address")).groups
         if one.name == f"{group.name}-address" and one.properties.get("needs_instance_of") == [group.name]
     ]
     places = [place for one in (group, *fronts) for place in _data_locations(session, one)]
@@ -311,20 +312,20 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
             raise Refused([error("group_deletion_not_confirmed", group=group.name)])
     session.wait_s = session.timeout_s
     for front in fronts:
-        changed = session.change("POST", "groups", front.name, "destroy", ignore_locked=ignore_locked)
+        changed = session.change(api.DESTROY_GROUP(front.name, ignore_locked=ignore_locked))
         if changed.outcome not in {"done", "preview"}:
             session.finish(changed, "removed")
         echo_progress_line(f"{front.name}: {'would be removed' if session.preview else 'removed'}")
     # In a dry run, the address group still exists, so the cluster would refuse to delete the group that it needs.
     is_blocked = session.preview and bool(fronts)
-    verb = "stop" if is_blocked else "destroy"
-    changed = session.change("POST", "groups", group.name, verb, ignore_locked=ignore_locked, force=is_blocked)
+    operation = api.STOP_GROUP if is_blocked else api.DESTROY_GROUP
+    changed = session.change(operation(group.name, ignore_locked=ignore_locked, force=is_blocked))
     done = "removed; " + ("its data stay" if kept else "its programs and their files stay on the nodes")
     session.finish(replace(changed, warnings=(*changed.warnings, *kept)), done)
 
 
 def _data_locations(session: Session, group: GroupView) -> Iterator[str]:
     for resource in group.resources:
-        for one in session.fetch(ResourceView, "resources", resource.id, query={"all": "true"}).settings:
+        for one in session.call(api.SHOW_RESOURCE(resource.id, all=True)).settings:
             if one.value and one.name.partition("@")[0] in DATA_LOCATION_PROPERTIES:
                 yield f"{value_text(one.value)} ({one.name} of {resource.name})"

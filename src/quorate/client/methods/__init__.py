@@ -1,0 +1,1 @@
+"""The methods of the client, by subject. They are named like the commands."""
