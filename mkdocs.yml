@@ -102,6 +102,7 @@ nav:
       - reference/rest-routes.md
       - reference/exit-statuses.md
       - reference/compatibility.md
+      - reference/python-client.md
       - reference/type-reference.md
       - reference/faults-in-types.md
   - Design and limits:

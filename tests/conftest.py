@@ -72,6 +72,7 @@ TOGETHER = (
         "test_restoring_a_cluster",
         "test_failed_stop",
         "test_node_weight",
+        "test_client_example",
         "test_watchdog",
         "test_eviction",
     ),

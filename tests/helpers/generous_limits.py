@@ -17,7 +17,7 @@ LIMITS: Final = (
     "api.handlers.preflight_handlers.REMAINING_RESPONSES_TIMEOUT_S",
     "api.listeners.identity.UNAUTHENTICATED_CONN_TTL_S",
     "api.listeners.unauthenticated.HANDSHAKE_TIMEOUT_S",
-    "cli.preflight.PREFLIGHT_TIMEOUT_S",
+    "client.preflight.PREFLIGHT_TIMEOUT_S",
     "client.connection.FIRST_RESPONSE_TIMEOUT_S",
     "client.bootstrap_request.CONNECT_TIMEOUT_S",
     "client.joining.CONNECT_TIMEOUT_S",

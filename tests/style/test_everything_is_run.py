@@ -10,7 +10,7 @@ CALLERS: Final = {
     "tests/lab/tools/test_scripts.py": (
         *("scripts/conformance", "scripts/messages", "scripts/properties", "scripts/type-reference"),
         *("scripts/promise-names", "scripts/simulate", "scripts/console-picture", "scripts/failover-picture"),
-        *("scripts/command-reference", "scripts/openapi"),
+        *("scripts/command-reference", "scripts/client-reference", "scripts/openapi"),
     ),
     "tests/packaging/test_first_build.py": ("scripts/on-debian", "packaging/build", "packaging/python"),
     "tests/demo/test_demo.py": ("scripts/restricted",),
@@ -42,6 +42,7 @@ def test_every_page_with_a_python_program_is_read_by_a_test() -> None:
 
 
 def test_every_example_is_of_the_kind_that_the_tests_run() -> None:
-    """`tests/lab/test_type_check.py` runs each Python file of the directory."""
-    others = [path.name for path in ROOT.glob("docs/examples/[!._]*") if path.suffix != ".py"]
-    assert others == ["ruff.toml"]
+    """`tests/lab/test_type_check.py` runs each Python file here, and `test_client_example.py` that in `client`."""
+    others = {path.name for path in ROOT.glob("docs/examples/[!._]*") if path.suffix != ".py"}
+    assert others == {"client", "ruff.toml"}
+    assert [path.name for path in ROOT.glob("docs/examples/client/[!._]*")] == ["failover.py"]

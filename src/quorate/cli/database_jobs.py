@@ -2,25 +2,24 @@
 
 from __future__ import annotations
 
-import secrets
 import shlex
-import time
+from functools import partial
 from typing import Final, NoReturn
 
 from quorate.cli.prompts import prompt
 from quorate.cli.session import Session, print_problem
 from quorate.cli.terminal import echo
+from quorate.client.methods import databases
+from quorate.client.methods.databases import new_job_id
+from quorate.client.modes import run_blocking
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.resources.database_jobs import (
-    NO_BACKUPS_MESSAGE,
-    POSTGRESQL_TYPE,
     DatabaseJobRequest,
     DatabaseJobStatus,
 )
 from quorate.schema import api
 from quorate.schema.groups import AdoptionRequest
 
-MAX_POLL_INTERVAL_S: Final = 2.0
 DATA_NOT_REPLACED_MESSAGE: Final = "the data are not adopted yet, and the node keeps trying; `quorate status` says why"
 
 
@@ -31,28 +30,18 @@ def fetch_group_owner(session: Session, group: str) -> str:
 
 def run_job(session: Session, node: str, request: DatabaseJobRequest) -> DatabaseJobStatus:
     """Run a PostgreSQL job on a node, and poll until it has finished. Raise Refused if it fails."""
-    shown, pause_s = "", 0.05
-    while not (job := session.call(api.RUN_DATABASE_JOB(node, body=request))).is_done:
-        if job.progress != shown and not session.as_json:
-            echo(f"{node}: {(shown := job.progress)}", err=True)
-        time.sleep(pause_s := min(pause_s * 1.5, MAX_POLL_INTERVAL_S))
-    return job
+    return run_blocking(databases.run_job(session.connection, node, request, partial(_show_progress, session)))
 
 
 def archive_current_wal(session: Session, group: str, *, is_needed: bool) -> DatabaseJobStatus:
-    """Make the PostgreSQL primary archive its current WAL, so that a restore gets all commits.
+    """Make the PostgreSQL primary archive its current WAL, so that a restore gets all commits. May raise Refused."""
+    show = partial(_show_progress, session)
+    return run_blocking(databases.archive_current_wal(session.connection, group, is_needed=is_needed, progress=show))
 
-    Raise Refused if backups are not configured. With `is_needed`, also raise it if a running primary fails to archive.
-    """
-    found = session.call(api.SHOW_GROUP(group))
-    try:
-        return run_job(session, found.owner, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="archive"))
-    except Refused as refusal:
-        if NO_BACKUPS_MESSAGE in refusal.problems[0].what:
-            raise
-        if is_needed and any(one.type == POSTGRESQL_TYPE and one.state == "online" for one in found.resources):
-            raise Refused([error("commits_not_archived", group=group, why=refusal.problems[0].what)]) from None
-        return DatabaseJobStatus()
+
+def _show_progress(session: Session, text: str) -> None:
+    if not session.as_json:
+        echo(text, err=True)
 
 
 def confirm_data_replacement(group: str, node: str, directory: str) -> None:
@@ -90,9 +79,7 @@ def restart_with_restored_data(session: Session, group: str, node: str, director
     If interrupted, print the commands that remain to be run.
     """
     require_node_can_be_primary(session, group, node)  # the restore can have taken hours
-    job = DatabaseJobRequest(
-        group=group, id=secrets.token_hex(4), action="inspect", directory=directory, will_adopt=True
-    )
+    job = DatabaseJobRequest(group=group, id=new_job_id(), action="inspect", directory=directory, will_adopt=True)
     run_job(session, node, job)
     session.wait_s, body = session.timeout_s, AdoptionRequest(node=node, directory=directory)
     try:

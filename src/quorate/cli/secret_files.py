@@ -13,9 +13,9 @@ import click
 
 from quorate.cli import prompts
 from quorate.cli.session import parse_pairs, refuse_options
+from quorate.client.backups import derive_key
 from quorate.model.backup.archive import ScryptParameters
 from quorate.model.problems import Refused, error
-from quorate.ports.secret_keys import DecryptionError
 
 
 def read_secret(option: str, path: str) -> list[str]:
@@ -87,8 +87,6 @@ def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, ne
 
     Raise Refused if no key can be derived.
     """
-    from quorate.adapters.encryption import derive_passphrase_key
-
     if path is not None:
         refuse_options("with --passphrase-file", "ask")
         value = read_secret("--passphrase-file", path)[0]
@@ -96,10 +94,7 @@ def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, ne
         value = prompts.prompt("Passphrase", "--passphrase-file", is_secret=True, twice=new)
     else:
         return ""
-    try:
-        return derive_passphrase_key(value, form)
-    except DecryptionError as problem:
-        raise Refused([error("passphrase_unusable", problem=problem)]) from problem
+    return derive_key(value, form)
 
 
 def read_secret_files(given: tuple[str, ...]) -> dict[str, str]:

@@ -20,6 +20,7 @@ from quorate.cli.quantities import QuantityType
 from quorate.cli.terminal import echo, echo_json, print_page
 from quorate.cli.wait_for_daemon import wait_for_daemon
 from quorate.client import Cluster
+from quorate.client.connection import Connection
 from quorate.client.endpoints import find_endpoints, local_socket
 from quorate.model.base import Value, replace, to_builtins_with_defaults
 from quorate.model.problems import Problem, Refused, Severity, build_capped_problems, error, quote_name
@@ -64,6 +65,11 @@ class Session:
                 wait_for_daemon(FilePaths.from_environment())
             self._cluster = Cluster(find_endpoints(self.endpoint), retry_for_s=self.retry_for_s, on_outdated=self._warn)
         return self._cluster
+
+    @property
+    def connection(self) -> Connection:
+        """Return the client's connection, for the steps that commands share with the client's methods."""
+        return self.cluster._connection  # noqa: SLF001 - it is hidden only from the client's users
 
     def _warn(self, outdated: Problem) -> None:
         if self.warns_if_outdated:

@@ -1,4 +1,4 @@
-"""Waits until a node has stopped or restarted. A stopped node cannot respond, so its stop must be inferred.
+"""Waits until a node has stopped. A stopped node cannot respond, so its stop must be inferred.
 
 A local node has stopped when its supervisor process has exited. A remote node has stopped when its machine refuses
 connections. A request timeout proves nothing, because a network fault can also cause it.
@@ -38,15 +38,6 @@ def has_node_stopped(session: Session, *, here: bool) -> bool:
     except CallFailed as problem:
         return error_proves_stopped(problem, here=here)
     return False
-
-
-def has_node_restarted(session: Session, name: str, previous: str) -> bool:
-    """Return True if the node is up again, with an incarnation id that differs from `previous`."""
-    try:
-        node = session.call(api.SHOW_NODE(name))
-    except CallFailed:  # the responding node may be the one that restarts
-        return False
-    return node.incarnation != previous and node.state in {"up", "paused", "draining"}
 
 
 def error_proves_stopped(problem: CallFailed, *, here: bool) -> bool:

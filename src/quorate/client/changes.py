@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping
-from typing import Final, TypedDict
+from typing import Final, TypedDict, Unpack
 
 from quorate.client.connection import Connection
 from quorate.client.errors import ChangeFailed, NotFinished
@@ -80,6 +80,13 @@ class Subject(Methods[M]):
 
     async def _change(self, request: ApiRequest[ChangeResponse], options: Options) -> Pending[M]:
         return Pending(self._connection, *await _send(self._connection, request, options))
+
+
+async def send_change(
+    connection: Connection, request: ApiRequest[ChangeResponse], **options: Unpack[Options]
+) -> ChangeResponse:
+    """Send a change, and return the response. May raise Refused or CallFailed."""
+    return (await _send(connection, request, options))[1]
 
 
 async def _send(

@@ -10,12 +10,15 @@ from quorate.client.changes import Options, Pending
 from quorate.client.connection import Connection
 from quorate.client.endpoints import Endpoint
 from quorate.client.methods.access import Tokens, Users
+from quorate.client.methods.administration import Administration
 from quorate.client.methods.configuration import Config, History
+from quorate.client.methods.databases import Postgresql, Replicas
 from quorate.client.methods.groups import Groups, GroupSets
 from quorate.client.methods.infrastructure import FenceDevices, Networks, Quorum
 from quorate.client.methods.monitoring import Alerts, Drills, Incidents, WhatIf
 from quorate.client.methods.nodes import Checks, FaultDomains, Nodes
 from quorate.client.methods.resources import Resources, ResourceTypes
+from quorate.client.methods.services import Services
 from quorate.client.methods.whole_cluster import WholeCluster
 from quorate.client.modes import Async, Blocking, M, method, run_blocking, stream_method
 from quorate.client.transports import BlockingTransport
@@ -25,13 +28,15 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.events import Event
 
 
-class _Client(WholeCluster[M]):
+class _Client(Administration[M], WholeCluster[M], Services[M]):
     def __init__(self, connection: Connection) -> None:
         super().__init__(connection)
         self.groups = Groups[M](connection)
         self.resources = Resources[M](connection)
         self.resource_types = ResourceTypes[M](connection)
         self.group_sets = GroupSets[M](connection)
+        self.replicas = Replicas[M](connection)
+        self.postgresql = Postgresql[M](connection)
         self.nodes = Nodes[M](connection)
         self.checks = Checks[M](connection)
         self.fault_domains = FaultDomains[M](connection)

@@ -131,6 +131,10 @@ class Connection:
         if self._node is not None:
             await self._release(self._node)
 
+    async def pause(self, seconds: float) -> None:
+        """Sleep, with or without asyncio."""
+        await self._link_type.pause(seconds)
+
     async def new_change_id(self) -> str:
         """Return a new idempotency key for a change. May raise NoConnection.
 
@@ -148,7 +152,7 @@ class Connection:
         """
         operation, query = asked.operation, asked.query
         if "{name}" in operation.path and not asked.name:  # the path would mean something else
-            raise Refused([error("name_empty", where="name", path=asked.path.removeprefix("/v1/"))])
+            raise Refused([error("name_empty", where="name", path=asked.path.split("/", 2)[2])])
         changes = operation.method != "GET" and not query.keys() & {"preview", "follow"}
         is_idempotent = "change_id" in query and changes
         request = _http_request(asked, timeout_s or operation.timeout_s + float(query.get("wait_s", 0)))
@@ -200,7 +204,7 @@ class Connection:
             except NoConnection:
                 if not self._was_open or not reconnects:
                     raise
-                await self._link_type.pause(RECONNECT_DELAY_S)
+                await self.pause(RECONNECT_DELAY_S)
                 continue
             request = replace(stream, headers={"last-event-id": after})
             try:
@@ -222,7 +226,7 @@ class Connection:
             await self._release(node)
             if not reconnects:
                 return
-            await self._link_type.pause(RECONNECT_DELAY_S)
+            await self.pause(RECONNECT_DELAY_S)
 
     async def _acquire(self, attempts: _RetryState) -> _NodeConnection:
         """Return a connection to a node. Raise CallFailed if no node responds within the retry period."""
@@ -247,7 +251,7 @@ class Connection:
                 if attempts.failure is None:
                     attempts.add(found)
             attempts.reset()
-            await self._link_type.pause(RECONNECT_DELAY_S)
+            await self.pause(RECONNECT_DELAY_S)
 
     async def _connect(self, avoided: Collection[_NodeConnection]) -> _NodeConnection | NoConnection:
         skipped, names = {node.endpoint.label for node in avoided}, {node.name for node in avoided}

@@ -119,7 +119,10 @@ class DialogHandler:
         if made.outcome in {"done", "failed"} or not change_id:
             self._results.record(session, result)
             return
-        end = self._daemon.change(session, request.with_query(wait_s=PENDING_CHANGE_TIMEOUT_S, follow=made.id))
+        # A destroy that has given up has committed nothing that could be followed, so it is sent again.
+        follow = "" if request.operation == api.DESTROY_GROUP else made.id
+        again = request.with_query(wait_s=PENDING_CHANGE_TIMEOUT_S, follow=follow, reason=reason)
+        end = self._daemon.change(session, again)
         self._results.follow(session, result, end)
 
     def _page(

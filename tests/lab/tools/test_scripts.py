@@ -19,6 +19,7 @@ pytestmark = [pytest.mark.soak, pytest.mark.timeout(900)]
         "scripts/messages",
         "scripts/properties",
         "scripts/type-reference",
+        "scripts/client-reference",
         "scripts/command-reference",
         "scripts/openapi",
     ],

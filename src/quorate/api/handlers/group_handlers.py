@@ -99,7 +99,13 @@ async def destroy_group(call: ApiCall[NoInput]) -> ChangeResponse:
     If the group does not stop in time, nothing is deleted.
     """
     if call.committed is not None:
-        return _destroyed(call.committed.result)
+        found = call.committed.result
+        if found.changed:
+            return _destroyed(found)
+        # The caller follows a request that has given up. Nothing deletes the group later.
+        name = find_or_refuse(find_group, call.context.view, call.name).name
+        kept = warning("group_not_deleted", where=f"group.{name}", group=name)
+        return ChangeResponse(id=found.id, name=name, changed=False, outcome="failed", problems=(kept,))
     timeout_s = call.wait_s if call.wait_s is not None else DESTROY_STOP_TIMEOUT_S
     ignore = call.flag("ignore_locked")
 

@@ -7,18 +7,18 @@ from pathlib import Path
 
 import click
 
-from quorate.adapters.contexts import ClientContext, create_context_directory, safe_file_name, write_context_files
+from quorate.adapters.contexts import safe_file_name
 from quorate.cli.prompts import prompt
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, modifying_command, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo
+from quorate.model.security.users import RoleName
 from quorate.output.times import format_utc_time
 from quorate.schema import api
 from quorate.schema.tokens import TokenRequest
 from quorate.schema.users import (
     PasswordRequest,
-    UserCertificateRequest,
 )
 
 _ROLE = click.option(
@@ -57,7 +57,7 @@ def user() -> None:
     help="Write the certificate and its key into this new directory. Default: ./CLUSTER-USER.",
 )
 @read_only_command
-def certificate(session: Session, name: str, role: str, days: int, directory: str) -> None:
+def certificate(session: Session, name: str, role: RoleName, days: int, directory: str) -> None:
     r"""Issue a client certificate for a user.
 
     The command writes a context (certificate, key and endpoints) into a new directory. Copy it to
@@ -68,25 +68,10 @@ def certificate(session: Session, name: str, role: str, days: int, directory: st
     Example:
       quorate user certificate ann --role operator
     """
-    from quorate.adapters import pki
-
     if not directory:
         directory = safe_file_name(f"{session.call(api.SHOW_CLUSTER()).name}-{name}")
     directory_path = Path(directory)
-    key = pki.generate_key()
-    request = pki.create_csr(key, "user").decode()
-    request_body = UserCertificateRequest(name=name, role=role, certificate_request=request, days=days)
-    with create_context_directory(directory_path) as opened:
-        issued = session.call(api.ISSUE_USER_CERTIFICATE(body=request_body))
-        profile = ClientContext(
-            cluster=issued.cluster,
-            endpoints=issued.endpoints,
-            certificate=issued.certificate,
-            key=key.decode(),
-            authority=issued.authority,
-            servers=issued.servers,
-        )
-        write_context_files(opened, profile)
+    issued = session.cluster.users.certificate(name, role=role, directory=directory_path, days=days)
     if session.as_json:
         return session.print_json(
             {"name": name, "role": role, "expires_at": issued.expires_at, "directory": str(directory_path)}

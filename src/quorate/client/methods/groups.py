@@ -202,5 +202,5 @@ class GroupSets(Subject[M]):
 
     @method
     async def delete(self, name: str, **options: Unpack[Options]) -> Pending[M]:
-        """Delete a group set. Its groups stay."""
+        """Delete a group set, but not its groups. Raise Refused if a group or another set depends on it."""
         return await self._change(api.DELETE_GROUP_SET(name), options)

@@ -189,7 +189,7 @@ class FaultDomains(Subject[M]):
 
     @method
     async def set_all(self, domains: Sequence[FaultDomainView], **options: Unpack[Options]) -> Pending[M]:
-        """Import fault domains with their nodes in one change, in the form that `list` returns."""
+        """Replace all fault domains by these, in the form that `list` returns. Nodes that they omit get none."""
         return await self._change(api.IMPORT_FAULT_DOMAINS(body=FaultDomainList(domains=tuple(domains))), options)
 
     @method

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.adapters.backup_files import check_backup_target, read_backup, write_backup
+from quorate.adapters.backup_files import check_backup_target, write_backup
 from quorate.adapters.encryption import new_scrypt_parameters
 from quorate.cli.secret_files import derive_backup_key, passphrase_options
 from quorate.cli.session import Session, local_command, print_problem, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, print_page
-from quorate.model.backup.archive import Backup, BackupManifest, BackupRequest
-from quorate.model.base import CorruptData
+from quorate.client.backups import read_valid_backup
+from quorate.model.backup.archive import BackupManifest, BackupRequest
 from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, warning
 from quorate.model.text.formatting import pluralize
 from quorate.node.config.paths import FilePaths
@@ -95,7 +95,7 @@ def _check(session: Session, path: Path) -> None:
     from quorate.control.backup.restore_contents import read_contents
     from quorate.node.daemon.resource_types import InstalledTypes
 
-    backup = read_valid_backup(path)[0]
+    backup = read_valid_backup(path)
     problems: list[Problem] = []
     problems += validate_backup_objects(backup, read_contents(backup, problems), InstalledTypes())
     if has_errors(problems):
@@ -119,17 +119,6 @@ def _print_secrets(manifest: BackupManifest) -> None:
         echo("to restore the secrets of this backup, you need its passphrase")
 
 
-def read_valid_backup(path: Path) -> tuple[Backup, bytes]:
-    """Return the backup in a file, and the bytes of the file. Raise Refused if the file is corrupt or unreadable."""
-    from quorate.wire.backup_archive import read_archive
-
-    data = read_backup(path)
-    try:
-        return read_archive(data, str(path)), data
-    except CorruptData as damaged:
-        raise Refused([error("backup_damaged", where=str(path), problem=damaged)]) from damaged
-
-
 @click.command("show-snapshot")
 @click.option("--file", "path", metavar="FILE", help="Show this snapshot or backup instead of this node's snapshot.")
 @local_command
@@ -148,7 +137,7 @@ def show_snapshot(session: Session, path: str | None) -> None:
     copy_path = Path(path) if path is not None else FilePaths.from_environment().store_snapshot
     if path is None and not copy_path.exists():
         raise Refused([error("snapshot_missing", where=str(copy_path), file=copy_path)])
-    found = read_valid_backup(copy_path)[0]
+    found = read_valid_backup(copy_path)
     shown = summarize_snapshot(found, _age_s(found.manifest.at, copy_path))
     if session.as_json:
         return session.print_json(shown)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import NoReturn
 
 import click
@@ -27,7 +28,7 @@ from quorate.cli.session import (
 from quorate.cli.terminal import echo
 from quorate.cli.wait_for_stop import has_node_stopped, poll_then_exit
 from quorate.client.endpoints import local_socket
-from quorate.model.problems import Refused, error, quote_name
+from quorate.model.problems import Refused, error
 from quorate.model.text.formatting import pluralize
 from quorate.schema import api
 from quorate.schema.changes import ChangeResponse
@@ -206,7 +207,7 @@ def upgrade(
       quorate cluster upgrade --command "ssh {node} sudo apt-get install --yes quorate"
       quorate cluster upgrade --command "ssh {node} sudo apt-get upgrade --yes" --reboot "ssh {node} sudo reboot"
     """
-    from quorate.cli.rolling_upgrade import RollingUpgrade, shell_operators, unknown_placeholders
+    from quorate.cli.upgrade_commands import run_install, run_reboot, shell_operators, unknown_placeholders
 
     if wrong := unknown_placeholders(f"{command} {reboot or ''}"):
         raise Refused([error("upgrade_placeholder", placeholder=name) for name in wrong])
@@ -217,25 +218,23 @@ def upgrade(
     if in_place:
         refuse_options("with --in-place", "reboot")
     session.retry_for_s = DAEMON_RESTART_TIMEOUT_S  # the responding daemon may be the one that is replaced
-    steps = RollingUpgrade(
-        session,
-        command,
-        reboot or "",
-        "nothing" if no_restart else "continue" if in_place else "restart",
-        accept_outage,
-        float(limit_s),
-        lambda text: echo(text, err=True),
+
+    def say(text: str) -> None:
+        echo(text, err=True)
+
+    upgraded = session.cluster.upgrade(
+        partial(run_install, command, say),
+        reboot=partial(run_reboot, reboot) if reboot else None,
+        in_place=in_place,
+        no_restart=no_restart,
+        nodes=nodes,
+        accept_outage=accept_outage,
+        timeout_s=limit_s,
+        progress=say,
     )
-    order = steps.order()
-    if unknown := [name for name in nodes if name not in {node.name for node in order}]:
-        known = ", ".join(node.name for node in order)
-        raise Refused([error("name_unknown", where="node", kind="node", name=quote_name(unknown[0]), known=known)])
-    wanted = [node for node in order if not nodes or node.name in nodes]
-    for node in wanted:
-        steps.upgrade(node)
     if session.as_json:
-        return session.print_json({"upgraded": [node.name for node in wanted]})
-    echo(f"{pluralize(len(wanted), 'node')}: done")
+        return session.print_json({"upgraded": upgraded})
+    echo(f"{pluralize(len(upgraded), 'node')}: done")
 
 
 @cluster.command("upgrade-level")

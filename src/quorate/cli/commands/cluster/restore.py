@@ -7,14 +7,12 @@ from pathlib import Path
 
 import click
 
-from quorate.cli.commands.cluster.backup import read_valid_backup
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.secret_files import derive_backup_key, passphrase_options
 from quorate.cli.session import Session, parse_pairs, print_problem, read_only_command
 from quorate.cli.terminal import echo
-from quorate.model.backup.archive import Backup
+from quorate.client.backups import read_valid_backup, without_unused_entries
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
-from quorate.model.base import replace
 from quorate.model.problems import has_errors
 from quorate.model.text.formatting import pluralize
 from quorate.schema import api
@@ -72,10 +70,10 @@ def restore(
       quorate cluster restore /var/backups/alpha.tar --dry-run
       quorate cluster restore /var/backups/alpha.tar --yes
     """
-    backup = read_valid_backup(file)[0]
+    backup = read_valid_backup(file)
     form = backup.manifest.passphrase
     request = RestoreRequest(
-        archive=_without_unused_entries(backup),
+        archive=without_unused_entries(backup),
         key=derive_backup_key(pass_phrase_file, form, ask=ask) if form is not None else "",
         preview=preview,
         confirmed=yes,
@@ -85,17 +83,6 @@ def restore(
     )
     answer = session.call(api.RESTORE_BACKUP(body=request, reason=reason))
     _print(session, answer)
-
-
-def _without_unused_entries(backup: Backup) -> bytes:
-    """Return the backup without the entries that a restore does not read, such as the long change history."""
-    from quorate.control.backup.restore_contents import restorable_entries
-    from quorate.wire.backup_archive import serialize_entries, sha256_hex, write_archive
-
-    entries = restorable_entries(backup.entries)
-    lines = serialize_entries(entries)
-    manifest = replace(backup.manifest, entries=len(entries), size_bytes=len(lines), sha256=sha256_hex(lines))
-    return write_archive(manifest, lines)
 
 
 def _print(session: Session, answer: RestoreResult) -> None:

@@ -9,9 +9,9 @@ import click
 
 from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, read_only_command, reject_empty
-from quorate.cli.support_archive import SupportArchive, now_s
 from quorate.cli.terminal import echo, echo_progress
-from quorate.model.problems import Refused, error
+from quorate.client.modes import run_blocking
+from quorate.client.support_archive import SupportArchive, now_s
 
 
 @click.command("support-bundle")
@@ -50,14 +50,8 @@ def support_bundle(session: Session, target: str | None, since_s: int, limit_mb:
       quorate cluster support-bundle --since 2h
     """
     path = Path(target or f"quorate-support-{datetime.now().astimezone():%Y%m%d-%H%M%S}.tar.gz")
-    if path.exists() or not path.absolute().parent.is_dir():
-        raise Refused([error("support_target_unusable", where="to", path=path)])
-    archive = SupportArchive(session.cluster, limit_mb << 20, now_s() - since_s, echo_progress)
-    archive.collect()
-    try:
-        archive.write(path)
-    except OSError as problem:
-        raise Refused([error("support_target_unusable", where="to", path=path)]) from problem
+    archive = SupportArchive(session.connection, limit_mb << 20, now_s() - since_s, echo_progress)
+    run_blocking(archive.create(path))
     if session.as_json:
         return session.print_json({"path": str(path), "missing": archive.missing, "files": sorted(archive.files)})
     for line in archive.missing:

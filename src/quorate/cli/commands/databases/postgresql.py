@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import secrets
 from datetime import datetime
 
 import click
@@ -27,6 +26,7 @@ from quorate.cli.session import (
     reject_empty,
 )
 from quorate.cli.terminal import echo, print_page
+from quorate.client.methods.databases import new_job_id
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error, warning
 from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
@@ -57,9 +57,7 @@ def backup(session: Session, group: str, full: bool, lists: bool) -> None:
       quorate postgresql backup --list db
     """
     get_selected_flag(lists=lists, full=full)
-    request = DatabaseJobRequest(
-        group=group, id=secrets.token_hex(4), action="list" if lists else "backup", is_full=full
-    )
+    request = DatabaseJobRequest(group=group, id=new_job_id(), action="list" if lists else "backup", is_full=full)
     job = run_job(session, fetch_group_owner(session, group), request)
     if session.as_json:
         session.print_json(job)
@@ -86,7 +84,7 @@ def verify(session: Session, group: str) -> None:
     Example:
       quorate postgresql verify db
     """
-    request = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="verify")
+    request = DatabaseJobRequest(group=group, id=new_job_id(), action="verify")
     job = run_job(session, fetch_group_owner(session, group), request)
     if session.as_json:
         return session.print_json(job)
@@ -112,7 +110,7 @@ def take_repository(session: Session, group: str, yes: bool) -> None:
         effect = f"The previous writer will make no more backups, and those of group {group} will expire its old ones"
         if prompt(f"{effect}. To go on, type the name of the group", "--yes") != group:
             raise Refused([error("repository_not_confirmed", group=group)])
-    job = run_job(session, node, DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="take"))
+    job = run_job(session, node, DatabaseJobRequest(group=group, id=new_job_id(), action="take"))
     if session.as_json:
         return session.print_json(job)
     echo(f"{group}: writes to the repository; its newest backup is {job.backups[-1].name}")
@@ -224,9 +222,7 @@ def restore(
     node = node or fetch_group_owner(session, group)
     if not folder_only:
         require_node_can_be_primary(session, group, node)
-    request = DatabaseJobRequest(
-        group=group, id=secrets.token_hex(4), action="plan", target=target, will_adopt=not folder_only
-    )
+    request = DatabaseJobRequest(group=group, id=new_job_id(), action="plan", target=target, will_adopt=not folder_only)
     archived = (
         DatabaseJobStatus()
         if session.preview
@@ -239,7 +235,7 @@ def restore(
         print_problem(warning("restore_needs_care", why=why))
     if not session.preview:
         must_reach = archived.reached if target.is_newest else 0
-        request = replace(request, id=secrets.token_hex(4), action="restore", must_reach=must_reach)
+        request = replace(request, id=new_job_id(), action="restore", must_reach=must_reach)
         try:
             job = run_job(session, node, request)
         except KeyboardInterrupt:

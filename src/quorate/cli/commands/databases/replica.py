@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import secrets
-
 import click
 
 from quorate.cli.database_jobs import DATA_NOT_REPLACED_MESSAGE, confirm_data_replacement, run_job
 from quorate.cli.session import Session, modifying_command, read_only_command, reject_empty
+from quorate.client.methods.databases import new_job_id
 from quorate.model.resources.database_jobs import DatabaseJobRequest
 from quorate.output.page import Page
 from quorate.output.replicas import replicas_section
@@ -48,7 +47,7 @@ def adopt(session: Session, group: str, node: str, directory: str, yes: bool) ->
     """
     body = AdoptionRequest(node=node, directory=directory.rstrip("/"))
     preview = session.change(api.ADOPT_DATA(group, body=body), dry_run=True)
-    question = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="inspect", directory=body.directory)
+    question = DatabaseJobRequest(group=group, id=new_job_id(), action="inspect", directory=body.directory)
     found = run_job(session, node, question).found
     if session.preview:
         session.finish(preview, "data adopted")
@@ -68,9 +67,7 @@ def list_replicas(session: Session, name: str) -> None:
     Example:
       quorate replica list db
     """
-    from quorate.cli.replica_operations import fetch_replicas
-
-    session.show(fetch_replicas(session, name), lambda found: Page(sections=replicas_section(found)))
+    session.show(session.cluster.replicas.list(name), lambda found: Page(sections=replicas_section(found)))
 
 
 @replica.command()

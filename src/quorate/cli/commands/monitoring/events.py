@@ -3,19 +3,15 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Final
 
 import click
 
 from quorate.cli.session import Session, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_json
+from quorate.client.methods.services import DEFAULT_EVENT_COUNT, earlier_event_id
 from quorate.model.base import to_builtins_with_defaults
 from quorate.model.problems import Refused, error
 from quorate.output.views import event_lines
-
-DEFAULT_EVENT_COUNT: Final = 30
-EVENT_IDLE_TIMEOUT_S: Final = 1.0
-"""Without --follow, stop after this long without an event. The daemon sends past events immediately."""
 
 
 @click.command()
@@ -47,15 +43,15 @@ def events(session: Session, follow: bool, limit: int | None, after: str) -> Non
         if not after.rpartition("-")[2].isdigit():
             problem = "this is not the ID of an event; --json shows the IDs"
             raise Refused([error("value_form", parameter="--after", problem=problem, command="quorate events")])
-    with contextlib.closing(session.cluster.watch(reconnects=follow)) as stream:
-        newest = next((one.id for one in stream), "")  # a new stream begins with its position: RUN-NUMBER
-    if newest and not after:
-        run, _, number = newest.rpartition("-")
-        after = f"{run}-{max(int(number) - (limit or (0 if follow else DEFAULT_EVENT_COUNT)), 0)}"
-    if after == newest and not follow:
-        return
+    if follow:
+        with contextlib.closing(session.cluster.watch()) as stream:
+            after = after or earlier_event_id(next(stream).id, limit or 0)  # a new stream begins with its position
     day = ""
-    for event in session.cluster.watch(after=after, idle_s=None if follow else EVENT_IDLE_TIMEOUT_S, reconnects=follow):
+    for event in (
+        session.cluster.watch(after=after)
+        if follow
+        else session.cluster.events(limit=limit or DEFAULT_EVENT_COUNT, after=after)
+    ):
         if session.as_json:
             echo_json(to_builtins_with_defaults(event))
         else:
@@ -63,5 +59,3 @@ def events(session: Session, follow: bool, limit: int | None, after: str) -> Non
                 echo(day := event.at[:10])
             for line in event_lines(event):
                 echo(line)
-        if event.id == newest and not follow:
-            return

@@ -11,10 +11,9 @@ import click
 from quorate.cli.completion import ObjectNameType
 from quorate.cli.session import DAEMON_RESTART_TIMEOUT_S, Session, print_problem, read_only_command, refuse_options
 from quorate.cli.terminal import echo, echo_json
-from quorate.model.base import replace, to_builtins_with_defaults
-from quorate.model.problems import Refused, warning
+from quorate.model.base import to_builtins_with_defaults
+from quorate.model.problems import warning
 from quorate.schema import api
-from quorate.schema.support import LogLine, ResourceLog
 
 LOG_POLL_INTERVAL_S: Final = 1.0
 MAX_LOG_LINES: Final = 1000
@@ -50,15 +49,7 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
         refuse_options("with --runs", "follow", "limit")
         return session.show(session.call(api.LIST_JOB_RUNS(name)))
     session.retry_for_s = DAEMON_RESTART_TIMEOUT_S if follow else 0.0
-    cursors = {name: ""}
-    try:
-        found = _read(session, cursors, limit)
-    except Refused as refused:
-        # A name without a slash is usually a service, so the error for an unknown group suggests better names.
-        if refused.problems[0].code not in {"name_of_a_group", "name_unknown"} or "/" in name:
-            raise
-        cursors = {one.full_name: "" for one in session.call(api.SHOW_GROUP(name)).resources}
-        found = _read(session, cursors, limit)
+    found = session.cluster.logs(name, limit=limit)
     if session.as_json and not follow:
         return session.print_json(found)
     if found.unreachable:
@@ -76,19 +67,4 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
         if not follow:
             return None
         time.sleep(LOG_POLL_INTERVAL_S)
-        found = _read(session, cursors, MAX_LOG_LINES)
-
-
-def _read(session: Session, cursors: dict[str, str], limit: int) -> ResourceLog:
-    """Fetch and merge new log lines. `cursors` maps resource names to log positions, and is updated."""
-    lines, silent = list[LogLine](), set[str]()
-    for name, after in cursors.items():
-        found = session.call(api.READ_RESOURCE_LOG(name, limit=limit, after=after))
-        cursors[name] = found.after
-        if len(cursors) == 1:
-            return found
-        lines += (replace(line, text=f"{name.rpartition('/')[2]}: {line.text}") for line in found.lines)
-        silent.update(found.unreachable)
-    return ResourceLog(
-        lines=tuple(sorted(lines, key=lambda line: line.at_us)[-limit:]), unreachable=tuple(sorted(silent))
-    )
+        found = session.cluster.logs(name, limit=MAX_LOG_LINES, after=found.after)

@@ -16,7 +16,9 @@ from quorate.cli.session import (
     refuse_options,
     reject_empty,
 )
-from quorate.cli.wait_for_stop import has_node_restarted, has_node_stopped, poll_then_exit
+from quorate.cli.wait_for_stop import has_node_stopped, poll_then_exit
+from quorate.client.modes import run_blocking
+from quorate.client.rolling_upgrade import has_node_restarted
 from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Refused, error, quote_name
 from quorate.node.config.paths import FilePaths
@@ -198,7 +200,9 @@ def restart(session: Session, name: str) -> None:
     previous = session.call(api.SHOW_NODE(name)).incarnation
     changed = session.change(api.RESTART_NODE(name))
     if session.wait_s is not None and changed.outcome == "accepted":  # the node itself has responded
-        poll_then_exit(session, changed, "restarted", lambda: has_node_restarted(session, name, previous))
+        poll_then_exit(
+            session, changed, "restarted", lambda: run_blocking(has_node_restarted(session.connection, name, previous))
+        )
     session.finish(changed, "restarted", "is restarting; its groups move away first")
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 import click
 
 from quorate.cli.lease_prompt import prompt_for_lease
-from quorate.cli.preflight import run_preflight, with_preflight_warnings
 from quorate.cli.property_commands import PropertyCommand
 from quorate.cli.property_values import parse_properties
 from quorate.cli.resource_settings import (
@@ -19,6 +18,8 @@ from quorate.cli.resource_settings import (
 )
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import Session, ignore_agent_option, modifying_command, parse_pairs, reject_empty, split_names
+from quorate.client.modes import run_blocking
+from quorate.client.preflight import preflight_warnings, with_preflight_warnings
 from quorate.model.problems import Problem
 from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
@@ -108,7 +109,7 @@ def create(
         possible_owners=tuple(entry for owner in owners for entry in split_names(owner)),
         starts_after=tuple(entry for names in after for entry in split_names(names)),
     )
-    found = run_preflight(session, preflight_request(request))
+    found = run_blocking(preflight_warnings(session.connection, preflight_request(request)))
     changed = session.change(api.CREATE_RESOURCE(body=request, ignore_agent=ignore_agent))
     session.finish(with_preflight_warnings(prompt_for_lease(session, changed), found), "created")
 
@@ -198,7 +199,7 @@ def set_properties(
         # can become unsafe through another value, such as `user`.
         found = tuple(
             one
-            for one in run_preflight(session, question)
+            for one in run_blocking(preflight_warnings(session.connection, question))
             if one.where in places or not one.where or one.code == "path_unsafe_on_nodes"
         )
     changed = session.change(api.CHANGE_RESOURCE(name, body=request, ignore_agent=ignore_agent))

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from shlex import quote
 from typing import Final
 
 import click
 
 from quorate.cli.lease_prompt import prompt_for_lease
-from quorate.cli.preflight import run_preflight, with_preflight_warnings
 from quorate.cli.prompts import prompt
 from quorate.cli.property_values import read_secret_properties
 from quorate.cli.remote_hosts import echo_progress_line
@@ -27,20 +26,24 @@ from quorate.cli.session import (
     split_names,
 )
 from quorate.cli.terminal import echo
+from quorate.client.methods.services import address_groups
+from quorate.client.modes import run_blocking
+from quorate.client.preflight import preflight_warnings, with_preflight_warnings
 from quorate.model.base import replace
-from quorate.model.old_names import current_property_name
-from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.problems import Refused, error, warning
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.output.instances import location_text
 from quorate.output.property_value import value_text
+from quorate.output.service_options import (
+    main_resource,
+    plan_service,
+    with_disk_values,
+    with_resource_locations,
+    with_values,
+)
 from quorate.output.service_templates import (
-    CLOUD_RESOURCE_NAME,
-    NODE_FIELD_PREFIX,
     REPLICATED_DISK_RESOURCE_NAME,
-    SERVER_RESOURCE_NAME,
-    SERVICE_TEMPLATES,
-    ServiceTemplate,
     service_creation_requests,
     virtual_ip_group_name,
 )
@@ -48,20 +51,7 @@ from quorate.schema import api
 from quorate.schema.changes import BatchRequest
 from quorate.schema.objects import GroupView, ResourceView
 from quorate.schema.preflight import preflight_request
-from quorate.schema.resources import NewResource
 
-SERVICE_TEMPLATE_OPTIONS: Final = (
-    "unit",
-    "program",
-    "agent",
-    "container",
-    "vm",
-    "share",
-    "smb",
-    "postgresql",
-    "redis",
-    "type",
-)
 REPLICATED_DISK_PROPERTY_PATTERN: Final = re.compile(
     r"(minor|take_over_from|resync_rate_mib|copy_rate_mib|disk_timeout_ms|device@[^=]+)="
 )
@@ -142,24 +132,23 @@ def add(
       quorate add web --unit nginx --address 192.0.2.10/24
       quorate add db --postgresql --address 192.0.2.11/24
     """
-    template, answers = _select_template(
-        {f"--{key.replace('_', '-')}": value for key, value in options.items() if value}
-    )
-    answers |= {"template": template.key, "name": name, "start": "no" if no_start else "yes"}
-    answers |= {NODE_FIELD_PREFIX + node: "first" for node in split_names(preferred)}
-    owners = split_names(possible_owner)
     of_disk = tuple(
-        word for word in properties if answers.get("replicated") and REPLICATED_DISK_PROPERTY_PATTERN.match(word)
+        word for word in properties if options["replicated"] and REPLICATED_DISK_PROPERTY_PATTERN.match(word)
     )
-    answers |= {"minor": parse_pairs("PROPERTY", of_disk).get("minor", "")}
-    resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
-    resources = _with_properties(session, resources, tuple(word for word in properties if word not in of_disk), secrets)
-    resources = tuple(
-        _configure_replicated_disk(session, one, of_disk) if one.name == REPLICATED_DISK_RESOURCE_NAME else one
-        for one in resources
+    minor = parse_pairs("PROPERTY", of_disk).get("minor")
+    answers, resources = plan_service(
+        name, options, split_names(preferred), split_names(possible_owner), minor=minor, start=not no_start
     )
+    find = make_type_property_lookup(session, main_resource(resources).type)
+    private, common = parse_resource_properties(tuple(word for word in properties if word not in of_disk), (), {}, find)
+    resources = with_values(resources, private, common, read_secret_properties(secrets, find))
+    if options["replicated"]:
+        values, _ = parse_resource_properties(of_disk, (), {}, make_type_property_lookup(session, REPLICATED_DISK_TYPE))
+        resources = with_disk_values(resources, values, [node.name for node in session.cluster.nodes.list()])
     found = tuple(
-        one for new in resources for one in run_preflight(session, preflight_request(new), needs_address=True)
+        one
+        for new in resources
+        for one in run_blocking(preflight_warnings(session.connection, preflight_request(new), needs_address=True))
     )
     request = BatchRequest(changes=service_creation_requests(answers, resources), title=name)
     try:
@@ -173,7 +162,7 @@ def add(
             )
         changed = session.change(api.APPLY_BATCH(body=request, ignore_agent=ignore_agent))
     except Refused as refused:
-        raise Refused([_with_resource_location(one, resources) for one in refused.problems]) from None
+        raise with_resource_locations(refused, resources) from None
     changed = with_preflight_warnings(prompt_for_lease(session, changed), found)
     failed = f"created, but it does not start. Correct it, or remove it with: quorate remove {quote(name)}"
     if session.preview and not session.as_json:
@@ -186,69 +175,6 @@ def add(
         print_problem(problem)
     front = virtual_ip_group_name(answers) if answers.get("address") else name
     _print_next_steps(session, name, front, answers.get("address", ""), is_started=not no_start)
-
-
-def _select_template(given: Mapping[str, str | bool]) -> tuple[ServiceTemplate, dict[str, str]]:
-    """Return the service template that the options of `quorate add` select, and its inputs. May raise Refused."""
-    chosen = [kind for kind in SERVICE_TEMPLATE_OPTIONS if f"--{kind}" in given]
-    chosen = chosen or [kind for kind in ("disk", "address") if f"--{kind}" in given][:1]
-    if len(chosen) != 1:
-        raise Refused(
-            [
-                error(
-                    "service_kind_unclear",
-                    options=", ".join(f"--{kind}" for kind in (*SERVICE_TEMPLATE_OPTIONS, "disk", "address")),
-                )
-            ]
-        )
-    (template,) = (one for one in SERVICE_TEMPLATES if one.key == chosen[0])
-    asked = {one.option: one.name for other in (*SERVICE_TEMPLATES, template) for one in other.questions}
-    needed = [one.option for one in template.questions if one.option and not (one.is_optional or one.default)]
-    if given.keys() & {"--disk", "--replicated", "--mount-point", "--file-system"}:
-        needed += ["--disk", "--mount-point"]
-    if given.keys() & {"--mode", "--cloud", "--route-tables", "--cloud-command"}:
-        needed += ["--address", *(["--cloud"] if given.keys() & {"--route-tables", "--cloud-command"} else [])]
-    command = click.get_current_context().command_path
-    if "--instances" in given and all(one.option != "--instances" for one in template.questions):
-        raise Refused([error("service_cannot_be_cloned", option=f"--{template.key}")])
-    if missing := [option for option in dict.fromkeys(needed) if option not in given]:
-        raise Refused([error("option_missing", command=command, option=option) for option in missing])
-    return template, {
-        asked[option]: value if isinstance(value, str) else "yes" for option, value in given.items() if option in asked
-    }
-
-
-def _with_properties(
-    session: Session, resources: tuple[NewResource, ...], properties: tuple[str, ...], secrets: tuple[str, ...]
-) -> tuple[NewResource, ...]:
-    token = tuple(word for word in secrets if word.startswith("token="))
-    if token and (cloud := next((one for one in resources if one.name == CLOUD_RESOURCE_NAME), None)):
-        with_token = replace(cloud, properties=cloud.properties | read_secret_properties(token, lambda _: None))
-        resources = tuple(with_token if one is cloud else one for one in resources)
-        secrets = tuple(word for word in secrets if word not in token)
-    main = next((one for one in resources if one.name == SERVER_RESOURCE_NAME), None)
-    main = main or next((one for one in resources if one.name == "disk"), resources[0])
-    private, common = parse_resource_properties(properties, secrets, {}, make_type_property_lookup(session, main.type))
-    given = {current_property_name(f"type {main.type}", key) for key in private}
-    changed = replace(
-        main,
-        properties={key: one for key, one in main.properties.items() if key not in given} | private,
-        common=main.common | common,
-        secrets=tuple(parse_pairs("--secret-file", secrets)),
-    )
-    return tuple(changed if one is main else one for one in resources)
-
-
-def _configure_replicated_disk(session: Session, disk: NewResource, properties: tuple[str, ...]) -> NewResource:
-    """Return the replicated disk with `properties` applied. Its possible owners default to all nodes."""
-    private, _ = parse_resource_properties(properties, (), {}, make_type_property_lookup(session, disk.type))
-    owners = disk.possible_owners or tuple(node.name for node in session.call(api.SHOW_CLUSTER()).nodes)
-    return replace(disk, properties=disk.properties | private, possible_owners=owners)
-
-
-def _with_resource_location(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
-    names = {str(number): one.name for number, one in enumerate(resources, len({one.group for one in resources}))}
-    return replace(problem, where=re.sub(r"^changes\.(\d+)", lambda found: names.get(found[1], "group"), problem.where))
 
 
 def _print_next_steps(session: Session, name: str, front: str, address: str, *, is_started: bool) -> None:
@@ -299,11 +225,7 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
       quorate remove db --dry-run
     """
     group = session.call(api.SHOW_GROUP(name))
-    fronts = [
-        one
-        for one in session.call(api.LIST_GROUPS(text=f"{group.name}-address")).groups
-        if one.name == f"{group.name}-address" and one.properties.get("needs_instance_of") == [group.name]
-    ]
+    fronts = run_blocking(address_groups(session.connection, group))
     places = [place for one in (group, *fronts) for place in _data_locations(session, one)]
     kept = (warning("data_kept", group=group.name, places="; ".join(places)),) if places else ()
     if not (yes or session.preview):

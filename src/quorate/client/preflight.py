@@ -1,10 +1,10 @@
-"""Checks that the nodes could run a resource, before a command creates or changes the resource."""
+"""Checks that the nodes could run a resource, before a client creates or changes the resource."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from quorate.cli.session import Session
+from quorate.client.connection import Connection
 from quorate.client.errors import OutcomeUnknown, Unavailable
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
@@ -14,7 +14,7 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.preflight import ResourcePreflightRequest
 
 PREFLIGHT_TIMEOUT_S: Final = 4.0
-"""Timeout after which the command continues without the preflight results. The daemon's is shorter."""
+"""Timeout after which the client continues without the preflight results. The daemon's is shorter."""
 
 
 def with_preflight_warnings(changed: ChangeResponse, found: tuple[Problem, ...]) -> ChangeResponse:
@@ -25,8 +25,8 @@ def with_preflight_warnings(changed: ChangeResponse, found: tuple[Problem, ...])
     return replace(changed, warnings=(*dict.fromkeys(found), *others))
 
 
-def run_preflight(
-    session: Session, request: ResourcePreflightRequest, *, needs_address: bool = False
+async def preflight_warnings(
+    connection: Connection, request: ResourcePreflightRequest, *, needs_address: bool = False
 ) -> tuple[Problem, ...]:
     """Check whether the nodes could run a resource, and return a warning for each failed prerequisite.
 
@@ -34,7 +34,7 @@ def run_preflight(
     raise Refused if no node has a network interface for the resource's IP address.
     """
     try:
-        answer = session.call(api.RUN_PREFLIGHT(body=request), timeout_s=PREFLIGHT_TIMEOUT_S)
+        answer = await connection.send(api.RUN_PREFLIGHT(body=request), timeout_s=PREFLIGHT_TIMEOUT_S)
     except (Refused, Unavailable, OutcomeUnknown):
         return ()
     for one in answer.checks if needs_address and not answer.unreachable else ():

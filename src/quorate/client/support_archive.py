@@ -10,16 +10,15 @@ import io
 import json
 import os
 import tarfile
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
 
-from quorate.client.cluster import Cluster
+from quorate.client.connection import Connection
 from quorate.client.errors import CallFailed
 from quorate.model.base import MutableState, Value, encode_all_fields
-from quorate.model.problems import Refused
+from quorate.model.problems import Refused, error
 from quorate.model.text.formatting import pluralize
 from quorate.schema import api
 from quorate.schema.api_operation import ApiOperation, NoInput
@@ -46,7 +45,7 @@ COLLECTED_OPERATIONS: Final[tuple[ApiOperation[NoInput, Value], ...]] = (
 class SupportArchive(MutableState):
     """Collects the files of a support bundle, and writes them as a tar archive."""
 
-    cluster: Cluster
+    connection: Connection
     limit_bytes: int
     """The maximum total size of the compressed logs."""
     since_s: float
@@ -59,31 +58,42 @@ class SupportArchive(MutableState):
     clock_offsets_s: dict[str, float] = {}
     """How far the clock of each node is ahead of this machine's clock, in seconds."""
 
-    def collect(self) -> None:
+    async def create(self, path: Path) -> None:
+        """Collect everything, and write it to a new file. Raise Refused if the file exists or cannot be written."""
+        unusable = Refused([error("support_target_unusable", where="to", path=path)])
+        if path.exists() or not path.absolute().parent.is_dir():  # noqa: ASYNC240 - a local file
+            raise unusable
+        await self._collect()
+        try:
+            self._write(path)
+        except OSError as problem:
+            raise unusable from problem
+
+    async def _collect(self) -> None:
         """Fetch diagnostics from the cluster and all nodes. Failed requests are recorded in `missing`."""
         for operation in COLLECTED_OPERATIONS:
             name = operation.path.rpartition("/")[2]
             self.report(f"asking for {name}")
-            if (answer := self._try(name, partial(self.cluster.call, operation()))) is None:
+            if (answer := await self._try(name, self.connection.send(operation()))) is None:
                 continue
             self.files[f"cluster/{name}.json"] = encode_all_fields(answer)
-        status = self.cluster.call(api.SHOW_CLUSTER())
+        status = await self.connection.send(api.SHOW_CLUSTER())
         for number, node in enumerate(status.nodes):
             self.report(f"asking {node.name}, {number + 1} of {len(status.nodes)}")
-            self._try(node.name, lambda node=node: self._collect_node(node.name, len(status.nodes)))  # type: ignore[misc]
+            await self._try(node.name, self._collect_node(node.name, len(status.nodes)))
         self.files["timeline.txt"] = "".join(self._timeline()).encode()
         self.files["README.txt"] = self._readme(status).encode()
 
-    def _try(self, what: str, ask: Callable[[], T]) -> T | None:
+    async def _try(self, what: str, work: Awaitable[T]) -> T | None:
         try:
-            return ask()
+            return await work
         except (CallFailed, Refused) as problem:
             self.missing.append(f"{what}: {problem}")
             return None
 
-    def _collect_node(self, node: str, nodes: int) -> None:
+    async def _collect_node(self, node: str, nodes: int) -> None:
         began_s = now_s()
-        machine = self.cluster.call(api.DESCRIBE_MACHINE(node))
+        machine = await self.connection.send(api.DESCRIBE_MACHINE(node))
         self.clock_offsets_s[node] = machine.time_s - (began_s + now_s()) / 2
         for name, text in machine.facts.items():
             self.files[f"{node}/{name}"] = text.encode()
@@ -91,7 +101,7 @@ class SupportArchive(MutableState):
         parts: dict[str, list[bytes]] = {name: [] for name in ends}
         while left > 0 and any(ends.values()):
             for name in [name for name, end in ends.items() if end]:
-                part = self.cluster.call(api.READ_NODE_LOG(node, body=LogRequest(name=name, end=ends[name])))
+                part = await self.connection.send(api.READ_NODE_LOG(node, body=LogRequest(name=name, end=ends[name])))
                 content = gzip.decompress(part.text)
                 parts[name].insert(0, content)
                 left -= len(part.text)
@@ -129,7 +139,7 @@ class SupportArchive(MutableState):
             lines += ["", "Missing:", *(f"  {line}" for line in self.missing)]
         return "\n".join(lines) + "\n"
 
-    def write(self, path: Path) -> None:
+    def _write(self, path: Path) -> None:
         """Write the archive to a new file with mode 0600. May raise OSError."""
         with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as target:
             try:

@@ -1,0 +1,123 @@
+"""The client's methods for backups of the cluster, rolling upgrades and support bundles.
+
+Some import slow modules when they run, because every command loads this module.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from pathlib import Path
+from typing import Literal
+
+from quorate.client.changes import Subject
+from quorate.client.modes import M, method
+from quorate.client.rolling_upgrade import RollingUpgrade
+from quorate.model.backup.archive import BackupRequest
+from quorate.model.backup.restore import RestoreRequest, RestoreResult
+from quorate.model.problems import Refused
+from quorate.schema import api
+from quorate.schema.objects import NodeView
+
+
+class Administration(Subject[M]):
+    """The commands of `quorate cluster` that use files or programs of the caller's machine."""
+
+    @method
+    async def backup(self, to: Path, *, passphrase: str | None = None, reason: str = "") -> Path:
+        """Back up the cluster database to the file `to`, or to a new file in this directory. Return the file's path.
+
+        An existing file is replaced. Secrets are included only with a `passphrase`, which is never sent. Raise Refused
+        if the file cannot be written.
+        """
+        from quorate.adapters.backup_files import check_backup_target, write_backup
+        from quorate.adapters.encryption import new_scrypt_parameters
+        from quorate.client.backups import derive_key
+
+        if problems := check_backup_target(to):
+            raise Refused(problems)
+        form = new_scrypt_parameters()
+        request = (
+            BackupRequest() if passphrase is None else BackupRequest(passphrase=form, key=derive_key(passphrase, form))
+        )
+        found = await self._connection.send(api.TAKE_BACKUP(body=request, reason=reason))
+        return write_backup(to, found.manifest, found.archive)
+
+    @method
+    async def restore(
+        self,
+        file: Path,
+        *,
+        passphrase: str | None = None,
+        yes: bool = False,
+        force: bool = False,
+        as_they_were: bool = False,
+        map_nodes: Mapping[str, str] | None = None,
+        dry_run: bool = False,
+        reason: str = "",
+    ) -> RestoreResult:
+        """Make the configuration what it was in a backup. `items` lists what is added, changed and removed.
+
+        Raise Refused if the file is corrupt, if other nodes are up and `yes` is missing, or if a group that changes is
+        online. `force` stops such groups, and includes `yes`. They stay offline, except with `as_they_were`.
+        `map_nodes` maps names of nodes in the backup to current ones. Without `passphrase`, secrets are not restored.
+
+        A dry run does not raise for what the restore would refuse: read `problems`.
+        """
+        from quorate.client import backups
+
+        backup = backups.read_valid_backup(file)
+        form = backup.manifest.passphrase
+        request = RestoreRequest(
+            archive=backups.without_unused_entries(backup),
+            key="" if form is None or passphrase is None else backups.derive_key(passphrase, form),
+            preview=dry_run,
+            confirmed=yes,
+            force=force,
+            restore_group_states=as_they_were,
+            map_nodes={**(map_nodes or {})},
+        )
+        return await self._connection.send(api.RESTORE_BACKUP(body=request, reason=reason))
+
+    @method
+    async def upgrade(
+        self,
+        install: Callable[[NodeView], object],
+        *,
+        reboot: Callable[[NodeView], object] | None = None,
+        in_place: bool = False,
+        no_restart: bool = False,
+        nodes: Collection[str] = (),
+        accept_outage: bool = False,
+        timeout_s: float = 900.0,
+        progress: Callable[[str], None] = lambda _: None,
+    ) -> list[str]:
+        """Do a rolling upgrade of `nodes`, or of all nodes. Return their names in the order of the upgrade.
+
+        For each node, wait until the cluster can do without it, and call `install`. Then restart the node, or drain it
+        and call `reboot`, and wait until it is up. With `in_place`, its groups keep running instead. With `no_restart`,
+        only `install` is called. The functions are ordinary ones, also with asyncio.
+
+        Raise Refused if a step takes more than `timeout_s` seconds, for example because groups would be offline.
+        `accept_outage` accepts that. Open the cluster with a `retry_for_s` of at least 20, because nodes restart.
+        """
+        if (reboot is not None) + in_place + no_restart > 1:
+            raise ValueError("reboot, in_place and no_restart exclude each other")
+        then: Literal["restart", "continue", "nothing"] = (
+            "nothing" if no_restart else "continue" if in_place else "restart"
+        )
+        return await RollingUpgrade(self._connection, install, reboot, then, accept_outage, timeout_s, progress).run(
+            nodes
+        )
+
+    @method
+    async def support_bundle(self, to: Path, *, since_s: float = 86_400.0, limit_bytes: int = 50 << 20) -> list[str]:
+        """Write the states, settings and logs of all nodes to the new tar.gz file `to`. Return what is missing in it.
+
+        The logs cover the last `since_s` seconds, and take at most `limit_bytes`. Stored secrets are masked. Raise
+        Refused if the file exists or cannot be written. Only an administrator gets the logs.
+        """
+        from quorate.client.support_archive import SupportArchive, now_s
+
+        archive = SupportArchive(self._connection, limit_bytes, now_s() - since_s, lambda _: None)
+        await archive.create(to)
+        return archive.missing
