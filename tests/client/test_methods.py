@@ -163,5 +163,5 @@ async def types_that_mypy_checks(blocking: Cluster, with_asyncio: AsyncCluster) 
     blocking.groups.move("web", to=2)  # type: ignore[arg-type]
     api.MOVE_GROUP("web")  # type: ignore[call-arg]
     api.MOVE_GROUP("web", body=NewGroup(name="web"))  # type: ignore[arg-type]
-    api.MOVE_GROUP("web", body=MoveRequest(), ignore_locked="yes")  # type: ignore[call-overload]
+    api.MOVE_GROUP("web", body=MoveRequest(), ignore_locked="yes")  # type: ignore[arg-type]
     blocking.change(api.SHOW_GROUP("web"))  # type: ignore[arg-type]
