@@ -26,6 +26,7 @@ CALLED_BY_OTHERS: Final = {
     *("readable", "readinto", "writable"),  # io
     "makefile",  # http.client
     "main_loop",  # uvicorn
+    "collect",  # prometheus_client
     *(
         "CloudAddress",
         "Container",
