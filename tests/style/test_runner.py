@@ -229,3 +229,21 @@ def test_paths_begin_in_the_current_directory_and_must_be_tests() -> None:
     words = (sys.executable, "-m", "runner", "test_runner.py::test_coverage_may_rise_but_not_fall", "../../docs")
     done = subprocess.run(words, cwd=ROOT / "tests/style", capture_output=True, text=True, check=False)
     assert "no file or directory in tests/: ../../docs;" in done.stderr
+
+
+@pytest.mark.slow
+def test_server_that_is_measured_can_fork_while_it_saves_its_coverage(tmp_path: Path) -> None:
+    """The sentinel forks to start a resource host. The alarm ends a child that hangs."""
+    program = """if True:
+        import os, signal, sys
+        from in_every_process import process_coverage
+        process_coverage.SAVE_EVERY_S = 0.0
+        process_coverage.install(is_server=True)
+        for _ in range(30):
+            if (child := os.fork()) == 0:
+                signal.alarm(30)
+                os.execv("/bin/true", ["true"])
+            assert os.waitpid(child, 0)[1] == 0
+    """
+    variables = {"PYTHONPATH": str(Path(__file__).parents[1] / "helpers"), "QUORATE_TEST_COVERAGE": str(tmp_path)}
+    subprocess.run((sys.executable, "-c", program), env=variables, check=True)

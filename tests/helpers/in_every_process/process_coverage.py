@@ -5,6 +5,7 @@ Tests kill the servers of nodes, so a server saves its figures every few seconds
 
 from __future__ import annotations
 
+import atexit
 import os
 import threading
 from pathlib import Path
@@ -30,9 +31,15 @@ def install(*, is_server: bool) -> None:
     coverage.set_option("run:disable_warnings", ["no-data-collected"])
     coverage.start()
 
+    # A child saves before its exec. If it was forked during a save, it would wait for ever for the locks of coverage.
+    saving = threading.Lock()
+    os.register_at_fork(before=saving.acquire, after_in_parent=saving.release, after_in_child=saving.release)
+    atexit.register(saving.acquire)  # at the exit, coverage closes its database, which crashes a save in progress
+
     def save_again_and_again() -> None:
         while not threading.Event().wait(SAVE_EVERY_S):
-            coverage.save()
+            with saving:
+                coverage.save()
 
     if is_server:
         threading.Thread(target=save_again_and_again, daemon=True).start()
