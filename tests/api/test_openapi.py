@@ -49,7 +49,7 @@ OBJECTS: Final[tuple[tuple[str, Any], ...]] = (
     ("/v1/resources", {"name": "addr", "group": "web", **PROGRAM}),
     ("/v1/groups", {"name": "db"}),
     ("/v1/sets", {"name": "early", "groups": ["db"]}),
-    ("/v1/fence", {"name": "pdu", "agent": "fence_twin", "plugs": {"node2": "7"}}),
+    ("/v1/fence", {"name": "pdu", "properties": {"agent": "fence_twin"}, "plugs": {"node2": "7"}}),
     ("/v1/nodes/node1/pause", {}),
     ("/v1/groups/web/start", {}),
 )
@@ -189,9 +189,15 @@ def test_responses_are_as_the_openapi_document_says(label: str, count: int, clus
         ("/v1/can-run", {"type": "module:\0"}),
         ("/v1/can-run", {"type": f"module:{'x' * 200_000}"}),
         ("/v1/resources", {"name": "\0", "group": "web", "type": "ocf:heartbeat:Dummy"}),
-        ("/v1/alert-receivers", {"name": "chat", "mode": "webhook", "target": "https://[::1/"}),
-        ("/v1/alert-receivers", {"name": "chat", "mode": "webhook", "target": "https://chat.example:65536/"}),
-        ("/v1/alert-receivers", {"name": "ops", "mode": "mail", "target": "a@example", "server": "mail:65536"}),
+        ("/v1/alert-receivers", {"name": "chat", "properties": {"mode": "webhook", "target": "https://[::1/"}}),
+        (
+            "/v1/alert-receivers",
+            {"name": "chat", "properties": {"mode": "webhook", "target": "https://chat.example:65536/"}},
+        ),
+        (
+            "/v1/alert-receivers",
+            {"name": "ops", "properties": {"mode": "mail", "target": "a@example", "server": "mail:65536"}},
+        ),
     ],
 )
 def test_text_that_linux_does_not_accept_is_a_wrong_request(cluster: Cluster, path: str, body: dict[str, str]) -> None:

@@ -184,8 +184,11 @@ async def test_preview_responds_the_same_to_a_right_and_a_wrong_secret(rest: Res
 
     async with rest.local() as http:
         for path, new in (
-            ("/v1/fence", {"name": "pdu", "agent": "fence_dummy", "plugs": {"node1": "1"}}),
-            ("/v1/alert-receivers", {"name": "chat", "mode": "webhook", "target": "https://chat.example.org"}),
+            ("/v1/fence", {"name": "pdu", "properties": {"agent": "fence_dummy"}, "plugs": {"node1": "1"}}),
+            (
+                "/v1/alert-receivers",
+                {"name": "chat", "properties": {"mode": "webhook", "target": "https://chat.example.org"}},
+            ),
         ):
             assert (answer := await http.post(path, json=new)).is_success, answer.text
         for method, path, body in _requests_with(RIGHT)[:3]:

@@ -38,9 +38,16 @@ async def store_secrets(rest: Rest, secrets: dict[str, str]) -> None:
             await make_resource(rest.world, name)
             properties = {"secret_environment": [f"TOKEN={secrets[name]}"]}
             (await http.patch(f"/v1/resources/{name}", json={"properties": properties})).raise_for_status()
-        device = {"agent": "fence_dummy", "plugs": {"node1": "1"}, "secrets": {"password": secrets["pdu"]}}
+        device = {
+            "properties": {"agent": "fence_dummy"},
+            "plugs": {"node1": "1"},
+            "secrets": {"password": secrets["pdu"]},
+        }
         (await http.post("/v1/fence", json={"name": "pdu", **device})).raise_for_status()
-        receiver = {"mode": "webhook", "target": "https://chat.example.org", "secrets": {"token": secrets["chat"]}}
+        receiver = {
+            "properties": {"mode": "webhook", "target": "https://chat.example.org"},
+            "secrets": {"token": secrets["chat"]},
+        }
         (await http.post("/v1/alert-receivers", json={"name": "chat", **receiver})).raise_for_status()
     await rest.world.assign("web", 1)
 

@@ -32,7 +32,10 @@ def cli(tmp_path: Path) -> Iterator[CommandLine]:
 
 
 def checks(cli: CommandLine) -> dict[str, int]:
-    return {one["name"]: one["failures"] for one in json.loads(cli.run("node", "check", "list", "--json"))["checks"]}
+    return {
+        one["name"]: one["properties"]["failures"]
+        for one in json.loads(cli.run("node", "check", "list", "--json"))["checks"]
+    }
 
 
 def refusal(cli: CommandLine, *words: str, status: int = ExitStatus.REFUSED) -> str:
@@ -47,7 +50,7 @@ def test_wrong_check_is_refused_with_all_its_problems(cli: CommandLine) -> None:
     text = refusal(
         cli, "node", "check", "create", "a b", "ping://router", "free:/var", "command:/bin/true", "--failures", "0"
     )
-    for part in ("has a space", "ping://router", "free:/var", "needs a user", "failures of a check must be from 1"):
+    for part in ("has a space", "ping://router", "free:/var", "needs a user", "failures must be between 1 and"):
         assert part in text
     assert "there are no checks" in cli.run("node", "check", "list")
     cli.run("node", "check", "create", "gateway", "ping://192.0.2.1", "--interval", "500ms")
@@ -57,7 +60,7 @@ def test_wrong_check_is_refused_with_all_its_problems(cli: CommandLine) -> None:
     cli.run("group", "create", "web")
     assert "gateway" in refusal(cli, "group", "set", "web", "needs_checks=gatway")
     cli.run("group", "set", "web", "needs_checks=Gateway")
-    assert "is in needs_checks of these groups: web" in refusal(cli, "node", "check", "delete", "gateway")
+    assert "is still in use by group web (needs_checks)" in refusal(cli, "node", "check", "delete", "gateway")
     cli.run("group", "set", "web", "needs_checks=")
     cli.run("node", "check", "delete", "gateway")
 

@@ -108,7 +108,7 @@ def test_properties_are_accepted_with_and_without_an_option(line: CommandLine) -
         assert all(word in printed for word in shown.split()), (words, printed)
     line.run("fence", "set", "pdu", "--level", "7", "--delay", "7s", "--retries", "0", "--call-timeout", "1min")
     device = json.loads(line.run("fence", "list", "pdu", "--json"))
-    assert [device[key] for key in ("level", "delay_ms", "retries", "timeout_s")] == [7, 7000, 0, 60]
+    assert [device["properties"][key] for key in ("level", "delay_ms", "retries", "timeout_s")] == [7, 7000, 0, 60]
     assert "unexpected extra argument" in line.run("alert", "set", "ops", "colour=red", status=2)
 
 

@@ -70,3 +70,10 @@ def test_empty_name_of_a_quorum_storage_is_refused(line: CommandLine, option: st
     told = line.run("quorum", "set", option, "", status=2)
     assert "→" in told
     assert "value_form" in line.run("quorum", "set", "", status=2)
+
+
+def test_no_option_hides_another_one_that_has_the_same_parameter_name() -> None:
+    """Click passes one value for both, so the other option would be ignored."""
+    for path, command in COMMANDS.items():
+        names = [one.name for one in command.params if not getattr(one, "is_flag", False)]
+        assert len(names) == len(set(names)), path

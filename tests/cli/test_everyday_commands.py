@@ -93,5 +93,5 @@ def test_diff_names_the_groups_that_no_file_has(line: CommandLine, tmp_path: Pat
     for words in ("web", "forgotten", "theirs managed_by=other-team"):
         line.run("group", "create", *words.split())
     (file := tmp_path / "cluster.yaml").write_text("groups:\n  WEB: {}\n")
-    assert "not in the file, and apply leaves them alone: group forgotten\n" in line.run("diff", "-f", str(file))
+    assert "not in the file, and only --prune deletes them: group forgotten\n" in line.run("diff", "-f", str(file))
     assert json.loads(line.run("diff", "-f", str(file), "--json"))["unmanaged_groups"] == ["forgotten"]

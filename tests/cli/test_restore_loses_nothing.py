@@ -11,11 +11,11 @@ import pytest
 from in_memory.command_line import CommandLine, command_line
 
 from quorate.control.backup.restore_contents import RESTORABLE_PREFIXES
-from quorate.control.execution.specs import spec_class_of
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import NODE_SCHEMA
+from quorate.model.kinds import KINDS
 from quorate.model.quorum.configuration import QuorumSpec
 
 SPECIFICATIONS = [key for name, key in vars(keys).items() if name.startswith("SPEC_")]
@@ -65,7 +65,7 @@ def exported(line: CommandLine) -> str:
 
 def test_restore_reads_all_specifications_and_this_test_has_each_reference_to_a_node() -> None:
     assert set(SPECIFICATIONS) <= set(RESTORABLE_PREFIXES)
-    records = (found[1] for found in map(spec_class_of, SPECIFICATIONS) if found is not None)
+    records = (kind.spec for kind in KINDS)
     fields = {field.name for record in records for field in msgspec.structs.fields(record) if field.type is not bool}
     needed = {name for name in fields if re.search(r"(nodes|owners|plugs)$", name)}
     needed |= {one.name for one in NODE_SCHEMA.settable}

@@ -40,7 +40,9 @@ async def call(agent: str, parameters: dict[str, str], action: str, **secrets: s
 async def checked(world: NodeInMemory, parameters: dict[str, str], plugs: dict[str, str]) -> FenceTestResult:
     """Create a device with fence_dummy, and return the result of `quorate fence test`."""
     world.agents = AGENTS  # type: ignore[assignment]
-    device = NewFenceDevice(name="device", agent="fence_dummy", plugs=plugs, parameters=parameters, timeout_s=TIMEOUT_S)
+    device = NewFenceDevice(
+        name="device", plugs=plugs, parameters=parameters, properties={"agent": "fence_dummy", "timeout_s": TIMEOUT_S}
+    )
     await run(world, lambda view, change_context: create_device(view, device, True, change_context))
     return await run_device_test(world, "device")
 

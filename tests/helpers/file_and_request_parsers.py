@@ -52,6 +52,7 @@ from quorate.model.history.changes import (
     pack_edits,
     unpack_edits,
 )
+from quorate.model.kinds import FENCE_DEVICE
 from quorate.model.problems import Refused, has_errors
 from quorate.model.resources.workload import GroupSpec
 from quorate.model.security.secret import Secret, fence_associated_data
@@ -185,11 +186,11 @@ PASSWORD: Final = fence_associated_data("pdu", "passwd")
 def restore_password(secret: Secret) -> None:
     """Restore a fence device with this encrypted password from a backup, and decrypt the password for the agent."""
     contents, key = BackupContents(), f"{keys.SPEC_FENCE_DEVICE}pdu"
-    contents.fences[key] = FenceDevice(name="pdu", agent="fence_apc", plugs={}, secrets={"passwd": secret})
+    contents.specs[key] = FenceDevice(name="pdu", agent="fence_apc", plugs={}, secrets={"passwd": secret})
     problems = restore_secrets(ClusterView(), contents, KEYS, KEYS, preview=False)
     if has_errors(problems):
         raise Refused(problems)
-    decrypt_secrets(contents.fences[key], KEYS)
+    decrypt_secrets(contents.of(FENCE_DEVICE)[0], KEYS)
 
 
 HELD: Final = {"kind": "process", "pid": 7, "start_time_ticks": 9}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import subprocess
 import uuid
+from typing import cast
 
 import pytest
 from foreign_configurations import Result
@@ -121,7 +122,7 @@ def targets(result: Result) -> list[str]:
     """Return the targets of all checks, all of which the group must need."""
     checks = result.configuration.checks
     assert result.configuration.groups["a"].settings.get("needs_checks", []) == list(checks)
-    return [target for check in checks.values() for target in check.targets]
+    return [target for check in checks.values() for target in cast("list[str]", check.settings["targets"])]
 
 
 @pytest.mark.parametrize(

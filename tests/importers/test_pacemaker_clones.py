@@ -81,7 +81,7 @@ def test_only_constraints_about_the_local_instance_require_an_instance(
 )
 def test_rule_that_prefers_responses_to_ping_becomes_a_check(constraint: str, is_check: bool) -> None:
     result = from_pacemaker(cib(primitive("a") + PING, constraint))
-    assert result.configuration.checks["gw"].targets == ("ping://192.0.2.1", "ping://192.0.2.2")
+    assert result.configuration.checks["gw"].settings["targets"] == ["ping://192.0.2.1", "ping://192.0.2.2"]
     assert result.configuration.groups["a"].settings == ({"needs_checks": ["gw"]} if is_check else {})
     assert (result.resources["a"].possible_owners, result.codes) == ((), {"ping" if is_check else "attribute_rule"})
 

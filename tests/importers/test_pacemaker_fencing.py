@@ -20,7 +20,10 @@ def levels(*found: str) -> str:
 
 
 def plugs(result: Result) -> dict[str, tuple[int, dict[str, str]]]:
-    return {name: (one.level, one.plugs) for name, one in result.configuration.fence_devices.items()}
+    return {
+        name: (int(str(one.settings.get("level", 1))), one.plugs)
+        for name, one in result.configuration.fence_devices.items()
+    }
 
 
 @pytest.mark.parametrize(

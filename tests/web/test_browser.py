@@ -217,7 +217,7 @@ async def carry_out(window: Window, acts: Sequence[tuple[str, str, str]], *, by_
     page, dialog = window.page, window.page.get_by_role("dialog")
     await make_group(window.world, "second")
     await make_resource(window.world, "spare", "second")
-    device = NewFenceDevice(name="pdu", agent="fence_twin", plugs={"node2": "2"})
+    device = NewFenceDevice(name="pdu", plugs={"node2": "2"}, properties={"agent": "fence_twin"})
     await run(window.world, lambda view, context: create_device(view, device, True, context))
     suspicion = SuspicionRecord(id="m", author=1, epoch=1)
     now_s = window.world.wall_time_s()

@@ -47,7 +47,7 @@ async def test_every_dialog_offers_a_command_that_the_command_line_accepts(brows
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
     await add_past(browser.world)
-    device = NewFenceDevice(name="pdu", agent="fence_twin", plugs={"node2": "2"})
+    device = NewFenceDevice(name="pdu", plugs={"node2": "2"}, properties={"agent": "fence_twin"})
     await run(browser.world, lambda view, context: create_device(view, device, True, context))
     paths = (*DIALOGS, f"/changes/{(await browser.page('/changes')).names[0]}/revert")
     for path in paths:

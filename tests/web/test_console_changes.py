@@ -413,7 +413,7 @@ async def test_receiver_of_alerts_is_changed_and_an_empty_secret_keeps_the_store
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
     webhook = NewAlertReceiver(
-        name="chat", mode="webhook", target="", secrets={"url": "https://x.example/7", "token": "t1"}
+        name="chat", secrets={"url": "https://x.example/7", "token": "t1"}, properties={"mode": "webhook", "target": ""}
     )
     await run(browser.world, lambda view, context: create_receiver(view, webhook, context))
     path = "/alerts/chat/change"

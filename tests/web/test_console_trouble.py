@@ -251,7 +251,7 @@ async def test_fence_device_is_added_tested_changed_used_and_deleted(admin: Brow
     assert "looks like a secret" in wrong.text
     assert "such as 5 s" in (await look(admin, "/fencing/add", {**given, "delay_ms": "soon"})).text
     shown = await confirm(admin, "/fencing/add", {**given, "level": "2"})
-    assert "pdu --agent fence_twin --node node2=7 --level 2 --set ip=a --set x=1 --secret-file password=FILE" in shown
+    assert "pdu --node node2=7 --agent fence_twin --level 2 --set ip=a --set x=1 --secret-file password=FILE" in shown
 
     async def try_it() -> str:
         await admin.http.post("/fencing/test", data={**await admin.form("/fencing/add"), "device": "pdu"}, headers=OWN)

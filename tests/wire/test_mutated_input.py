@@ -31,8 +31,7 @@ from quorate.adapters.kernel import arp, ndp
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.scsi import commands as scsi
 from quorate.api.inputs import parse_body
-from quorate.control.backup.restore_checks import validate_backup_objects
-from quorate.control.backup.restore_contents import read_contents
+from quorate.control.backup.restore_checks import validate_backup
 from quorate.control.execution.names import unknown_name_error
 from quorate.core.authority.messages import Acknowledgement, GroupSuspendLimit, Heartbeat, Peer, SuspendLimits
 from quorate.core.authority.timings import FAST_TIMINGS
@@ -46,7 +45,7 @@ from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.problems import Problem, Refused
+from quorate.model.problems import Refused
 from quorate.model.quorum.light_witness import LightWitnessRecord
 from quorate.model.quorum.light_witness_address import parse_light_witness_address
 from quorate.model.quorum.member_log import RaftLogPosition
@@ -123,9 +122,7 @@ def backup_of(objects: bytes) -> bytes:
 
 def read_backup(data: bytes) -> None:
     """Read an archive as `quorate cluster backup --check` does."""
-    backup, problems = backup_archive.read_archive(data, "it"), list[Problem]()
-    problems += validate_backup_objects(backup, read_contents(backup, problems), InstalledTypes())
-    if problems:
+    if problems := validate_backup(backup_archive.read_archive(data, "it"), InstalledTypes()):
         raise Refused(problems)
 
 

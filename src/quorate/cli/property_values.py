@@ -5,17 +5,16 @@ A value that cannot be converted is sent as text. The cluster then reports all i
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable
 from typing import Final, NoReturn
 
 from quorate.cli.secret_files import read_secret
 from quorate.cli.session import Session, parse_pairs
 from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
+from quorate.model.common_properties.parsing import value_from_text
 from quorate.model.problems import Refused, error
 from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
-from quorate.output.property_value import split_list
 from quorate.schema import api
 from quorate.schema.changes import PropertyChange
 
@@ -27,7 +26,6 @@ CHANGE_OPERATIONS: Final = {
     "network": api.CHANGE_NETWORK,
     "interface": api.CHANGE_INTERFACE,
 }
-_NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 
 def parse_properties(option: str, given: Iterable[str], find: PropertyLookup) -> dict[str, PropertyValue]:
@@ -44,7 +42,7 @@ def parse_properties(option: str, given: Iterable[str], find: PropertyLookup) ->
     ]
     if secret:
         raise Refused([error("secret_in_arguments", property=name) for name in secret])
-    return {name: _value(known[name], text) for name, text in texts.items()}
+    return {name: value_from_text(known[name], text) for name, text in texts.items()}
 
 
 def change_properties(session: Session, kind: str, option: str, given: Iterable[str], name: str = "") -> NoReturn:
@@ -69,29 +67,7 @@ def read_secret_properties(given: Iterable[str], find: PropertyLookup) -> dict[s
     return made
 
 
-def _value(definition: PropertyDefinition | None, text: str) -> PropertyValue:
-    if text == "":
-        return None
-    if definition is None:
-        return _guess(text)
-    match definition.kind:
-        case PropertyKind.STRING:
-            return text
-        case PropertyKind.STRINGS:
-            return [*split_list(text)]
-        case PropertyKind.INTEGER:
-            return int(text) if re.fullmatch(r"-?\d+", text) else text
-        case PropertyKind.NUMBER:
-            return float(text) if _NUMBER.fullmatch(text) else text
-        case PropertyKind.BOOLEAN:
-            folded = text.casefold()
-            return {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}.get(folded, text)
-
-
-def _guess(text: str) -> PropertyValue:
-    """Guess a value's data type from its text. Used if the property's definition is not available."""
-    if text in {"true", "false"}:
-        return text == "true"
-    if _NUMBER.fullmatch(text):
-        return float(text) if "." in text else int(text)
-    return text
+def given_options(**options: PropertyValue | tuple[str, ...]) -> dict[str, PropertyValue]:
+    """Return the options of a command that were given, as the properties of the same names."""
+    given = {name: value for name, value in options.items() if value not in (None, ())}
+    return {name: [*value] if isinstance(value, tuple) else value for name, value in given.items()}

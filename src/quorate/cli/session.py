@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import functools
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Concatenate, NoReturn, ParamSpec, TypeVar
 
@@ -23,8 +23,10 @@ from quorate.client import Cluster
 from quorate.client.connection import Connection
 from quorate.client.endpoints import find_endpoints, local_socket
 from quorate.model.base import Value, replace, to_builtins_with_defaults
+from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem, Refused, Severity, build_capped_problems, error, quote_name
 from quorate.node.config.paths import FilePaths
+from quorate.output.changed_objects import changed_object_sections
 from quorate.output.page import Page
 from quorate.output.views import to_page
 from quorate.schema.api_operation import ApiRequest
@@ -115,6 +117,7 @@ class Session:
         if self.as_json:
             self.print_json(changed)
         else:
+            print_changes(changed.objects)
             for problem in (*changed.warnings, *changed.problems):
                 print_problem(problem)
             if changed.preview is not None:
@@ -141,6 +144,12 @@ class Session:
         if self._cluster is not None:
             self._cluster.close()
             self._cluster = None
+
+
+def print_changes(objects: Sequence[ObjectChange]) -> None:
+    """Print what changes in each of these objects."""
+    if objects:
+        print_page(Page(tuple(changed_object_sections(objects))))
 
 
 def print_problem(problem: Problem) -> None:

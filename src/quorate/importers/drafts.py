@@ -9,10 +9,12 @@ from typing import Final
 
 from quorate.importers.report import ImportReport, SourceItem
 from quorate.model.base import MutableState, field
+from quorate.model.common_properties import CHECK_SCHEMA
+from quorate.model.common_properties.builders import PropertySchema
 from quorate.model.problems import warning
 from quorate.model.resources.dependency import transitive_closure
-from quorate.schema.checks import CheckSettings
-from quorate.schema.configuration import GroupEntry, ResourceEntry, Settings
+from quorate.model.resources.properties import PropertyValue
+from quorate.schema.configuration import Entry, GroupEntry, ResourceEntry, Settings
 
 _UNUSABLE: Final = re.compile(r"[^A-Za-z0-9._-]+")
 _TIME: Final = re.compile(
@@ -99,7 +101,7 @@ class DraftConfiguration(MutableState):
     groups: dict[str, DraftGroup] = {}
     resource_names: NameAllocator = field(default_factory=NameAllocator)
     group_names: NameAllocator = field(default_factory=NameAllocator)
-    checks: dict[str, CheckSettings] = {}
+    checks: dict[str, Entry] = {}
     check_names: NameAllocator = field(default_factory=NameAllocator)
 
     def group_of(self, resource: str) -> str:
@@ -180,3 +182,15 @@ def parse_duration_ms(text: str) -> int | None:
 def parse_unsigned(text: str) -> int | None:
     """Parse an unsigned integer. Return None if it is invalid."""
     return int(text) if re.fullmatch(r"[0-9]{1,15}", text) else None
+
+
+def check_entry(targets: list[str], **settings: PropertyValue) -> Entry:
+    """Return the entry of a node check, without the settings that have their defaults."""
+    return Entry(settings=without_defaults(CHECK_SCHEMA, {"targets": [*targets], **settings}))
+
+
+def without_defaults(schema: PropertySchema, settings: Settings) -> Settings:
+    """Return the settings that differ from their defaults, in the order of an exported file."""
+    return {
+        one.name: settings[one.name] for one in schema.settable if settings.get(one.name, one.default) != one.default
+    }

@@ -7,13 +7,14 @@ import shlex
 from collections.abc import Callable
 from typing import Final
 
-from quorate.importers.drafts import DraftConfiguration, parse_duration_ms, parse_unsigned
+from quorate.importers.drafts import DraftConfiguration, check_entry, parse_duration_ms, parse_unsigned
 from quorate.importers.keepalived_tree import Statement
 from quorate.importers.report import ImportReport
-from quorate.model.cluster.checks import CHECK_SETTING_RANGES, parse_target
+from quorate.model.cluster.checks import parse_target
+from quorate.model.common_properties import CHECK_SCHEMA
 from quorate.model.problems import warning
 from quorate.model.resources.health_check import COMMAND_CHECK_PREFIX
-from quorate.schema.checks import CheckSettings
+from quorate.schema.configuration import Entry
 
 LINK_CHECK_INTERVAL_MS: Final = 500
 """keepalived detects a lost link immediately, so the check polls often."""
@@ -40,7 +41,7 @@ class CheckBuilder:
                 continue
             if (settings := _read_script(report, source, self._user)) is not None:
                 self._need(group, entry, entry.name, settings)
-                report.mark_changed(source, warning("import_check", name=entry.name, user=settings.user))
+                report.mark_changed(source, warning("import_check", name=entry.name, user=settings.settings["user"]))
         for entry in block.entries("track_interface"):
             if _is_usable(report, entry, None):
                 self.add_link(group, entry, entry.name)
@@ -51,13 +52,11 @@ class CheckBuilder:
         if any(one.properties.get("network") == interface for one in members):
             source.accept()
         elif parse_target(target := f"link:{interface}") is not None:
-            self._need(
-                group, source, target, CheckSettings(targets=(target,), interval_ms=LINK_CHECK_INTERVAL_MS, failures=1)
-            )
+            self._need(group, source, target, check_entry([target], interval_ms=LINK_CHECK_INTERVAL_MS, failures=1))
         else:
             self._drafts.report.mark_skipped(source)
 
-    def _need(self, group: str, source: Statement, key: str, settings: CheckSettings) -> None:
+    def _need(self, group: str, source: Statement, key: str, settings: Entry) -> None:
         if key not in self._names:
             self._names[key] = self._drafts.check_names.allocate(key)
         self._drafts.checks[self._names[key]] = settings
@@ -78,7 +77,7 @@ def _is_usable(report: ImportReport, entry: Statement, weight: Statement | None)
     return True
 
 
-def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSettings | None:
+def _read_script(report: ImportReport, source: Statement, user: str) -> Entry | None:
     command, name = source.last("script"), source.take()
     if command is None or not (text := command.take()):
         return None
@@ -93,18 +92,18 @@ def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSet
     if (own_user := source.last("user")) is not None and own_user.take():
         user = own_user.take()
         own_user.accept()
-    interval_ms = _read_number(source.last("interval"), parse_duration_ms, *CHECK_SETTING_RANGES["interval_ms"]) or 1000
+    interval_ms = _read_number(source.last("interval"), parse_duration_ms, *CHECK_SCHEMA.limits("interval_ms")) or 1000
     timeout_ms = (
-        _read_number(source.last("timeout"), parse_duration_ms, *CHECK_SETTING_RANGES["timeout_ms"]) or interval_ms
+        _read_number(source.last("timeout"), parse_duration_ms, *CHECK_SCHEMA.limits("timeout_ms")) or interval_ms
     )
-    rise = _read_number(source.last("rise"), parse_unsigned, *CHECK_SETTING_RANGES["failures"]) or 1
-    return CheckSettings(
-        targets=(COMMAND_CHECK_PREFIX + shlex.join(argv if argv[0].startswith("/") else ["/usr/bin/env", *argv]),),
+    rise = _read_number(source.last("rise"), parse_unsigned, *CHECK_SCHEMA.limits("failures")) or 1
+    return check_entry(
+        [COMMAND_CHECK_PREFIX + shlex.join(argv if argv[0].startswith("/") else ["/usr/bin/env", *argv])],
         user=user,
         interval_ms=interval_ms,
-        timeout_ms=min(timeout_ms, CHECK_SETTING_RANGES["timeout_ms"][1]),
-        failures=_read_number(source.last("fall"), parse_unsigned, *CHECK_SETTING_RANGES["failures"]) or 1,
-        recovery_ms=min(rise * interval_ms, CHECK_SETTING_RANGES["recovery_ms"][1]),
+        timeout_ms=min(timeout_ms, CHECK_SCHEMA.limits("timeout_ms")[1]),
+        failures=_read_number(source.last("fall"), parse_unsigned, *CHECK_SCHEMA.limits("failures")) or 1,
+        recovery_ms=min(rise * interval_ms, CHECK_SCHEMA.limits("recovery_ms")[1]),
     )
 
 

@@ -242,7 +242,7 @@ def _convert_alerts(report: ImportReport, section: CibElement) -> dict[str, Aler
         if enabled is not None and enabled.as_bool:
             report.mark_unneeded(enabled.part)
         name, path = names.preserve(alert.take("id"), report, alert), alert.take("path")
-        found[name] = AlertReceiverEntry(mode="command", target=path, user=ALERT_AGENT_USER)
+        found[name] = AlertReceiverEntry(settings={"mode": "command", "target": path, "user": ALERT_AGENT_USER})
         report.mark_imported(alert, f"alert receiver {name}")
         report.mark_changed(alert, warning("import_alert_data", name=name, program=path, user=ALERT_AGENT_USER))
         for recipient in alert.all("recipient"):

@@ -12,22 +12,22 @@ from typing import Final
 
 from quorate.importers.cib_tree import CibElement
 from quorate.importers.cib_values import FALSE_VALUES, TRUE_VALUES, NvPair, NvPairs
-from quorate.importers.drafts import NameAllocator, parse_duration_ms, parse_unsigned
+from quorate.importers.drafts import NameAllocator, parse_duration_ms, parse_unsigned, without_defaults
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport
 from quorate.model.base import MutableState, replace
 from quorate.model.cluster.fencing import (
     AGENTS_WITHOUT_POWER_OFF,
-    FENCE_SETTING_RANGES,
     PACEMAKER_ONLY_AGENTS,
     RESERVED_AGENT_PARAMETERS,
     FenceAction,
     is_fence_agent_name,
     is_unsafe_cycle_method,
 )
+from quorate.model.common_properties import FENCE_DEVICE_SCHEMA
 from quorate.model.problems import warning
 from quorate.model.security.secret_rule import is_secret_name
-from quorate.schema.configuration import FenceDeviceEntry
+from quorate.schema.configuration import FenceDeviceEntry, Settings
 
 PLACEMENT_META_ATTRIBUTES: Final = {
     *("resource-stickiness", "migration-threshold", "failure-timeout", "priority", "multiple-active", "requires"),
@@ -37,7 +37,7 @@ PLACEMENT_META_ATTRIBUTES: Final = {
 """Meta attributes that control where Pacemaker monitors a device. In Quorate, any node can call any device."""
 REDUNDANT_META_VALUES: Final = {"target-role": ("started",), "is-managed": TRUE_VALUES, "maintenance": FALSE_VALUES}
 FENCE_ACTIONS: Final[dict[str, FenceAction]] = {"reboot": "reboot", "off": "off", "poweroff": "off"}
-MAX_FENCING_LEVEL: Final = FENCE_SETTING_RANGES["level"][1]
+MAX_FENCING_LEVEL: Final = FENCE_DEVICE_SCHEMA.limits("level")[1]
 
 
 class CibFenceDevice(MutableState):
@@ -61,7 +61,10 @@ def convert_fence_devices(
         for level, fenced in device.levels.items():
             # A Quorate device has one level for all its nodes.
             name = names.preserve(own if len(device.levels) == 1 else f"{own}-level-{level}", report, device.source)
-            found[name] = replace(device.entry, level=level, plugs={node: device.entry.plugs[node] for node in fenced})
+            settings = without_defaults(FENCE_DEVICE_SCHEMA, device.entry.settings | {"level": level})
+            found[name] = replace(
+                device.entry, settings=settings, plugs={node: device.entry.plugs[node] for node in fenced}
+            )
             report.mark_imported(device.source, f"fence device {name} for {', '.join(fenced)}, level {level}")
             for pair in device.secrets:
                 report.mark_changed(pair.part, warning("import_secret", secret=pair.name, name=name))
@@ -140,22 +143,22 @@ def _plugs(report: ImportReport, primitive: Primitive, given: NvPairs, nodes: li
 def _with_parameters(
     report: ImportReport, primitive: Primitive, given: NvPairs, options: NvPairs, plugs: dict[str, str]
 ) -> CibFenceDevice:
-    entry = FenceDeviceEntry(agent=primitive.agent, plugs=plugs, action="reboot")
+    settings: Settings = {"agent": primitive.agent, "action": "reboot"}
     # A later source takes precedence. But if any of them says `off`, Pacemaker does not reboot the machine.
     for pair in filter(None, (options.get("stonith-action"), given.get("action"), given.get("pcmk_reboot_action"))):
         if pair.value in FENCE_ACTIONS:
-            entry = replace(entry, action="off") if FENCE_ACTIONS[pair.value] == "off" else entry
+            settings |= {"action": "off"} if FENCE_ACTIONS[pair.value] == "off" else {}
             report.mark_imported(pair.part, f"action of fence device {primitive.id}")
     times = (
         (options.get("stonith-timeout"), "timeout_s", 1000),
-        (given.get("pcmk_off_timeout" if entry.action == "off" else "pcmk_reboot_timeout"), "timeout_s", 1000),
+        (given.get("pcmk_off_timeout" if settings["action"] == "off" else "pcmk_reboot_timeout"), "timeout_s", 1000),
         (given.get("delay"), "delay_ms", 1),
     )
     for time, setting, unit_ms in times:
-        minimum, maximum = FENCE_SETTING_RANGES[setting]
+        minimum, maximum = FENCE_DEVICE_SCHEMA.limits(setting)
         if time and (time_ms := parse_duration_ms(time.value)) is not None and minimum <= time_ms // unit_ms <= maximum:
             value = time_ms // unit_ms
-            entry = replace(entry, delay_ms=value) if setting == "delay_ms" else replace(entry, timeout_s=value)
+            settings[setting] = value
             report.mark_imported(time.part, f"{setting} of fence device {primitive.id}")
     of_pacemaker = {*RESERVED_AGENT_PARAMETERS, "delay", "priority", "stonith-timeout"}
     for_agent = [one for one in given.values() if one.name not in of_pacemaker and not one.name.startswith("pcmk_")]
@@ -166,7 +169,9 @@ def _with_parameters(
     for pair in for_agent:
         pair.part.accept()
     parameters = {pair.name: pair.value for pair in for_agent if pair not in secrets}
-    entry = replace(entry, parameters=parameters, secrets=tuple(sorted(pair.name for pair in secrets)))
+    entry = FenceDeviceEntry(
+        settings=settings, plugs=plugs, parameters=parameters, secrets=tuple(sorted(pair.name for pair in secrets))
+    )
     return CibFenceDevice(primitive.element, entry, secrets)
 
 

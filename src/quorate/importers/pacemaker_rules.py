@@ -12,12 +12,11 @@ from typing import Any, Final
 
 from quorate.importers.cib_tree import CibElement
 from quorate.importers.cib_values import SCORE_INFINITY, NvPairs, parse_score
-from quorate.importers.drafts import DraftConfiguration, parse_duration_ms, parse_unsigned, sanitize_name
+from quorate.importers.drafts import DraftConfiguration, check_entry, parse_duration_ms, parse_unsigned, sanitize_name
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.model.base import MutableState
-from quorate.model.cluster.checks import parse_target
+from quorate.model.cluster.checks import CheckSpec, parse_target
 from quorate.model.problems import warning
-from quorate.schema.checks import CheckSettings
 
 _COMPARISONS: Final[dict[str, Callable[[Any, Any], bool]]] = {
     **{name: getattr(operator, name) for name in ("eq", "ne", "lt", "gt")},
@@ -49,9 +48,9 @@ class NodeAttributes(MutableState):
         name = drafts.check_names.preserve(primitive.id, report, primitive.element)
         factor = parse_unsigned(given["multiplier"].value) if "multiplier" in given else 1
         delay_ms = parse_duration_ms(given["dampen"].value) if "dampen" in given else None
-        usual = CheckSettings()
+        usual = CheckSpec(name=name)
         failures = min(max((delay_ms or 0) // usual.interval_ms, usual.failures), 100)
-        drafts.checks[name] = CheckSettings(targets=targets, failures=failures)
+        drafts.checks[name] = check_entry([*targets], failures=failures)
         self.pings[given["name"].value if "name" in given else "pingd"] = name, (factor or 1) * len(hosts)
         for pair in (*given.values(), *primitive.meta().values()):
             if pair.name in {"host_list", "name", "multiplier", "dampen"}:

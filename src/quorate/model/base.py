@@ -7,9 +7,10 @@ after its functional level has been raised, which locks out older releases.
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable, Mapping
 from functools import cache
 from types import GenericAlias, UnionType
-from typing import TYPE_CHECKING, Any, Final, TypeVar, Union, dataclass_transform, get_args, get_origin
+from typing import TYPE_CHECKING, Any, Final, TypeVar, Union, cast, dataclass_transform, get_args, get_origin
 
 import msgspec
 from msgspec import field as field  # noqa: PLC0414 - for the modules that define values
@@ -65,6 +66,16 @@ else:
         import dataclasses  # everyday commands do not load this module
 
         return dataclasses.replace(value, **changes)
+
+
+def with_fields(value: T, fields: Mapping[str, object]) -> T:
+    """Return a copy of a struct with some fields changed, whose names are known only at run time."""
+    return cast("T", replace(cast("Any", value), **fields))
+
+
+def with_required_fields(kind: Callable[..., T], values: Mapping[str, object]) -> T:
+    """Return a struct whose required fields have these values. All other fields have their defaults."""
+    return kind(**{one.name: values[one.name] for one in msgspec.structs.fields(cast("Any", kind)) if one.required})
 
 
 @cache

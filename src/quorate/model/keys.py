@@ -33,6 +33,12 @@ ASSIGNMENT = "assignment/"
 ASSIGNMENT_WRITE_GUARD = "last-assigned"
 """An empty record that every write of group assignments rewrites, for compare-and-swap on its revision."""
 STATUS = "fact/"
+KindName = Literal[
+    "cluster", "quorum", "fault_domains", "node", "network", "resource_type", "check", "group", "resource", "set",
+    "fence_device", "alert_receiver",
+]  # fmt: skip
+"""The kinds of objects that an administrator configures. `model.kinds` describes them."""
+
 StatusKind = Literal[
     "adapters", "keys", "lapses", "paths", "quorum", "servers", "software", "store", "types", "units", "watchdog"
 ]

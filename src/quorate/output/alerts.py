@@ -11,28 +11,33 @@ def receivers_page(found: AlertReceiverList) -> Page:
     """Format the list of alert receivers."""
     if not found.receivers:
         return Page((Section(sentences=("there are no alert receivers",)),))
-    rows = tuple((one.name, one.mode, receiver_target(one), *_filters(one)) for one in found.receivers)
+    rows = tuple(
+        (one.name, str(one.properties["mode"]), receiver_target(one), *_filters(one)) for one in found.receivers
+    )
     return Page((Section(table=Table(("receiver", "mode", "target", "from severity", "kinds"), rows)),))
 
 
 def _filters(receiver: AlertReceiverView) -> tuple[str, str]:
-    if receiver.alive_every_s:
-        return "-", f"only a heartbeat every {receiver.alive_every_s} s"
-    return receiver.severity, ", ".join(receiver.kinds) or "all"
+    if interval_s := receiver.properties["alive_every_s"]:
+        return "-", f"only a heartbeat every {interval_s} s"
+    kinds = receiver.properties["kinds"]
+    return str(receiver.properties["severity"]), ", ".join(map(str, kinds)) if kinds and isinstance(
+        kinds, list
+    ) else "all"
 
 
 def receiver_target(receiver: AlertReceiverView) -> str:
     """Return an alert receiver's address or program. A secret address is replaced by a placeholder."""
-    return receiver.target or "(secret)"
+    return str(receiver.properties["target"] or "(secret)")
 
 
 def receiver_page(found: AlertReceiverView) -> Page:
     """Format the details of one alert receiver."""
     details = (
         ("receiver", found.name),
-        (found.mode, receiver_target(found)),
+        (str(found.properties["mode"]), receiver_target(found)),
         *zip(("from severity", "kinds"), _filters(found), strict=True),
-        *((name, value) for name in ("server", "sender", "user") if (value := getattr(found, name))),
+        *((name, str(value)) for name in ("server", "sender", "user") if (value := found.properties[name])),
         *((name, "(missing)" if name in found.secrets_missing else "(set)") for name in found.secrets),
     )
     return Page((Section(details=details),))

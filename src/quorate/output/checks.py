@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from typing import Final
 
+from quorate.model.base import with_fields
+from quorate.model.cluster.checks import CheckSpec
 from quorate.model.text.amounts import format_amount
 from quorate.model.text.formatting import pluralize
 from quorate.output.page import Page, Section, Table
@@ -32,16 +34,17 @@ def checks_page(found: CheckList) -> Page:
 
 def check_page(found: CheckView) -> Page:
     """Format the settings of a node check and its result on each node."""
+    spec = with_fields(CheckSpec(name=found.name), found.properties)
     details = (
         ("check", found.name),
-        *(("target", target) for target in found.targets),
-        *((name, value) for name in ("user", "description") if (value := getattr(found, name))),
+        *(("target", target) for target in spec.targets),
+        *((name, value) for name in ("user", "description") if (value := getattr(spec, name))),
         (
             "tried",
-            f"every {format_amount(found.interval_ms, 'ms')}, for at most {format_amount(found.timeout_ms, 'ms')}",
+            f"every {format_amount(spec.interval_ms, 'ms')}, for at most {format_amount(spec.timeout_ms, 'ms')}",
         ),
-        ("fails after", f"{pluralize(found.failures, 'failure')} in a row"),
-        ("passes again after", f"{format_amount(found.recovery_ms, 'ms')} without a failure"),
+        ("fails after", f"{pluralize(spec.failures, 'failure')} in a row"),
+        ("passes again after", f"{format_amount(spec.recovery_ms, 'ms')} without a failure"),
         ("needed by", ", ".join(found.groups) or "no group"),
     )
     rows = tuple((one.node, one.state, format_utc_time(one.since) or "-", one.problem or "-") for one in found.nodes)

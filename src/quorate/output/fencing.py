@@ -10,7 +10,13 @@ from quorate.schema.fencing import FenceAttemptView, FenceCheck, FenceDeviceList
 def fence_devices_page(found: FenceDeviceList) -> Page:
     """Return a page with one row for each fence device."""
     rows = tuple(
-        (device.name, device.agent, str(device.level), ", ".join(device.plugs), _last(device))
+        (
+            device.name,
+            str(device.properties["agent"]),
+            str(device.properties["level"]),
+            ", ".join(device.plugs),
+            _last(device),
+        )
         for device in found.devices
     )
     sentences = (f"nodes without a fence device: {', '.join(found.without)}",) if found.without else ()
@@ -33,13 +39,15 @@ def fence_device_page(device: FenceDeviceView) -> Page:
     """Return the page of one fence device."""
     details = (
         ("device", device.name),
-        ("agent", device.agent),
+        ("agent", str(device.properties["agent"])),
         *((f"node {node}", f"plug {plug}") for node, plug in device.plugs.items()),
-        ("action", device.action),
-        ("level", str(device.level)),
+        ("action", str(device.properties["action"])),
+        ("level", str(device.properties["level"])),
         (
             "limits",
-            f"delay {device.delay_ms} ms, retries: {device.retries}, at most {device.timeout_s} s for each call",
+            "delay {delay_ms} ms, retries: {retries}, at most {timeout_s} s for each call".format_map(
+                device.properties
+            ),
         ),
         *sorted(device.parameters.items()),
         *((name, "(missing)" if name in device.secrets_missing else "(set)") for name in device.secrets),

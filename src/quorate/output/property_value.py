@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 from quorate.model.resources.properties import PropertyValue
 
 
@@ -18,8 +16,3 @@ def value_text(value: PropertyValue) -> str:
             return ",".join(str(entry).replace(",", "\\,") for entry in value)  # the CLI's list syntax
         case _:
             return str(value)
-
-
-def split_list(text: str) -> list[str]:
-    """Split a comma-separated list, as typed by the user or formatted by `value_text`."""
-    return [entry.replace("\\,", ",") for entry in re.split(r"(?<!\\),", text)]

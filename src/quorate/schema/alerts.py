@@ -6,7 +6,8 @@ from typing import Literal
 
 from quorate.model.base import Value
 from quorate.model.formats import Timestamp, TimestampOrEmpty
-from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
+from quorate.model.monitoring.alerts import AlertSeverity
+from quorate.model.resources.properties import PropertyValue
 from quorate.schema.objects import Freshness
 
 
@@ -15,56 +16,20 @@ class NewAlertReceiver(Value, frozen=True, kw_only=True):
 
     name: str
     """The name, unique among alert receivers."""
-    mode: AlertMode
-    """How alerts are delivered: by mail, by an HTTP POST to a webhook, or by running a command."""
-    target: str = ""
-    """The mail addresses separated by commas, the URL of the webhook, or the absolute path of the command. Empty if the
-    URL is the secret `url`."""
-    severity: AlertSeverity = "warning"
-    """The lowest severity that the receiver gets. `warning` includes errors."""
-    kinds: tuple[str, ...] = ()
-    """The kinds of alerts that the receiver gets: `incident`, or codes of problems. Empty means all kinds."""
-    server: str = ""
-    """The mail server, as `HOST` or `HOST:PORT`. Empty means the mail server on the node that sends the alert."""
-    sender: str = ""
-    """The sender address of mails. Empty means `quorate` at the node that sends the alert."""
-    user: str = ""
-    """The SMTP user name, or the system user that runs the command. A command needs one."""
-    managed_by: str = ""
-    """The label of the configuration file that manages this object. Empty if no file does."""
-    alive_every_s: int = 0
-    """If not 0, the webhook is an external monitor. It gets a heartbeat at this interval (10 to 86,400 seconds), and no
-    alerts."""
     secrets: dict[str, str] = {}
     """The secrets by name, which are stored encrypted: `password` for mail, `token` or `url` for a webhook."""
+    properties: dict[str, PropertyValue] = {}
+    """The properties by name. `mode` is required. `quorate config show alert_receiver` lists all."""
 
 
 class AlertReceiverChange(Value, frozen=True, kw_only=True):
-    """The request to change an alert receiver. Fields that are None stay unchanged."""
+    """The request to change an alert receiver."""
 
-    mode: AlertMode | None = None
-    """How alerts are delivered: by mail, by an HTTP POST to a webhook, or by running a command."""
-    target: str | None = None
-    """The mail addresses separated by commas, the URL of the webhook, or the absolute path of the command. Empty if the
-    URL is the secret `url`."""
-    severity: AlertSeverity | None = None
-    """The lowest severity that the receiver gets. `warning` includes errors."""
-    kinds: tuple[str, ...] | None = None
-    """The kinds of alerts that the receiver gets: `incident`, or codes of problems. Empty means all kinds."""
-    server: str | None = None
-    """The mail server, as `HOST` or `HOST:PORT`. Empty means the mail server on the node that sends the alert."""
-    sender: str | None = None
-    """The sender address of mails. Empty means `quorate` at the node that sends the alert."""
-    user: str | None = None
-    """The SMTP user name, or the system user that runs the command. A command needs one."""
-    managed_by: str | None = None
-    """The label of the configuration file that manages this object. Empty if no file does."""
-    alive_every_s: int | None = None
-    """If not 0, the webhook is an external monitor. It gets a heartbeat at this interval (10 to 86,400 seconds), and no
-    alerts."""
     secrets: dict[str, str | None] = {}
     """The secrets to set, by name: `password`, `token` or `url`. None deletes one. Secrets that the new settings do not
     use are deleted, too."""
+    properties: dict[str, PropertyValue] = {}
+    """The properties to set. None resets one. `quorate config show alert_receiver` lists all."""
 
 
 class AlertReceiverView(Value, frozen=True, kw_only=True):
@@ -72,27 +37,12 @@ class AlertReceiverView(Value, frozen=True, kw_only=True):
 
     name: str
     """The name, unique among alert receivers."""
-    mode: AlertMode
-    """How alerts are delivered: by mail, by an HTTP POST to a webhook, or by running a command."""
-    target: str
-    """The mail addresses separated by commas, the URL of the webhook, or the absolute path of the command. Empty if the
-    URL is the secret `url`."""
-    severity: AlertSeverity
-    """The lowest severity that the receiver gets. `warning` includes errors."""
-    kinds: tuple[str, ...]
-    """The kinds of alerts that the receiver gets: `incident`, or codes of problems. Empty means all kinds."""
-    server: str
-    """The mail server, as `HOST` or `HOST:PORT`. Empty means the mail server on the node that sends the alert."""
-    sender: str
-    """The sender address of mails. Empty means `quorate` at the node that sends the alert."""
-    user: str
-    """The SMTP user name, or the system user that runs the command. A command needs one."""
     secrets: tuple[str, ...]
     """The names of the stored secrets. Their values are never shown."""
     secrets_missing: tuple[str, ...] = ()
     """The names of secrets whose values are missing after a restore. An administrator must set them again."""
-    alive_every_s: int = 0
-    """If not 0, the receiver is an external monitor. It gets a heartbeat at this interval in seconds, and no alerts."""
+    properties: dict[str, PropertyValue] = {}
+    """All properties, such as `mode` and `target`. `quorate config show alert_receiver` lists all."""
 
 
 class AlertReceiverList(Value, frozen=True, kw_only=True):

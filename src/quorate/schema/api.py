@@ -27,7 +27,7 @@ from quorate.schema.alerts import (
 from quorate.schema.api_operation import PAGINATION_PARAMETERS, NoInput, change, post, read
 from quorate.schema.availability import AvailabilityList
 from quorate.schema.changes import BatchRequest, OperationList, PropertyChange, RenameRequest
-from quorate.schema.checks import CheckChange, CheckList, CheckView, NewCheck
+from quorate.schema.checks import CheckList, CheckView, NewCheck
 from quorate.schema.cluster import ClusterCertificateView, CustomCertificate, DestroyRequest
 from quorate.schema.configuration import ConfigurationDifference, ConfigurationRequest, ConfigurationText
 from quorate.schema.dependencies import (
@@ -162,7 +162,7 @@ RUN_DATABASE_JOB: Final = post(
 LIST_CHECKS: Final = read("/v1/checks", CheckList)
 CREATE_CHECK: Final = change("POST", "/v1/checks", Role.ADMINISTRATOR, NewCheck)
 SHOW_CHECK: Final = read("/v1/checks/{name}", CheckView)
-CHANGE_CHECK: Final = change("PATCH", "/v1/checks/{name}", Role.ADMINISTRATOR, CheckChange)
+CHANGE_CHECK: Final = change("PATCH", "/v1/checks/{name}", Role.ADMINISTRATOR, PropertyChange)
 DELETE_CHECK: Final = change("DELETE", "/v1/checks/{name}", Role.ADMINISTRATOR, NoInput)
 LIST_FAULT_DOMAINS: Final = read("/v1/fault-domains", FaultDomainList)
 CREATE_FAULT_DOMAIN: Final = change("POST", "/v1/fault-domains", Role.ADMINISTRATOR, NewFaultDomain)

@@ -38,7 +38,7 @@ class ChangeResponse(Value, frozen=True, kw_only=True):
     problems: tuple[Problem, ...] = ()
     """The reasons why the requested operation failed, or what the operation still waits for."""
     objects: tuple[ObjectChange, ...] = ()
-    """What changes in each object, if the request contained a configuration file."""
+    """What a configuration file changes, or what changes in the objects that refer to a renamed or deleted one."""
     preview: Preview | None = None
     """The effects that the change would have, if the caller requested a preview.
 

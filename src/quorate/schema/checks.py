@@ -6,58 +6,19 @@ from typing import Literal
 
 from quorate.model.base import Value
 from quorate.model.formats import TimestampOrEmpty
+from quorate.model.resources.properties import PropertyValue
 from quorate.schema.objects import Freshness
 
 CheckDisplayState = Literal["passed", "failed", "recovering", "unknown"]
 
 
-class CheckSettings(Value, frozen=True, kw_only=True):
-    """The settings of a node check: a test such as a ping, which every node runs periodically."""
-
-    targets: tuple[str, ...] = ()
-    """What the check probes, such as `ping://192.0.2.1`. One target that succeeds is enough."""
-    user: str = ""
-    """The user that runs the targets which are commands."""
-    interval_ms: int = 2_000
-    """The time between two attempts, in milliseconds: 100 to 3,600,000."""
-    timeout_ms: int = 2_000
-    """The time after which an attempt counts as failed, in milliseconds: 100 to 600,000."""
-    failures: int = 3
-    """The number of consecutive failed attempts after which the check has failed."""
-    recovery_ms: int = 60_000
-    """The milliseconds without a failed attempt after which the check passes again."""
-    description: str = ""
-    """Free text for administrators."""
-    managed_by: str = ""
-    """The label of the configuration file that manages this object. Empty if no file does."""
-
-
-class NewCheck(CheckSettings, frozen=True, kw_only=True):
+class NewCheck(Value, frozen=True, kw_only=True):
     """The request to create a node check."""
 
     name: str
     """The name, without spaces. Groups list it in their property `needs_checks`."""
-
-
-class CheckChange(Value, frozen=True, kw_only=True):
-    """The request to change a node check. Fields that are None stay unchanged."""
-
-    targets: tuple[str, ...] | None = None
-    """What the check probes, such as `ping://192.0.2.1`. Replaces all previous targets."""
-    user: str | None = None
-    """The user that runs the targets which are commands."""
-    interval_ms: int | None = None
-    """The time between two attempts, in milliseconds: 100 to 3,600,000."""
-    timeout_ms: int | None = None
-    """The time after which an attempt counts as failed, in milliseconds: 100 to 600,000."""
-    failures: int | None = None
-    """The number of consecutive failed attempts after which the check has failed."""
-    recovery_ms: int | None = None
-    """The milliseconds without a failed attempt after which the check passes again."""
-    description: str | None = None
-    """Free text for administrators."""
-    managed_by: str | None = None
-    """The label of the configuration file that manages this object. Empty if no file does."""
+    properties: dict[str, PropertyValue] = {}
+    """The properties by name, such as `targets` and `interval_ms`. `quorate config show check` lists all."""
 
 
 class NodeCheckResult(Value, frozen=True, kw_only=True):

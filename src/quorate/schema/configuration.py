@@ -6,19 +6,23 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.cluster.fencing import FenceAction
 from quorate.model.history.changes import ObjectChange
-from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
 from quorate.model.problems import Problem
 from quorate.model.resources.properties import PropertyValue
-from quorate.schema.checks import CheckSettings
 from quorate.schema.objects import DesiredState, Freshness
 
 Settings = dict[str, PropertyValue]
 
 
-class ResourceEntry(Value, frozen=True, kw_only=True):
-    """A resource in a configuration file. Settings that it omits have their defaults."""
+class Entry(Value, frozen=True, kw_only=True):
+    """An object in a configuration file. Settings that it omits have their defaults."""
+
+    settings: Settings = {}
+    """The built-in properties of the object's kind."""
+
+
+class ResourceEntry(Entry, frozen=True, kw_only=True):
+    """A resource in a configuration file."""
 
     type: str
     properties: Settings = {}
@@ -30,11 +34,9 @@ class ResourceEntry(Value, frozen=True, kw_only=True):
     possible_owners: tuple[str, ...] = ()
     checkpoints: tuple[str, ...] = ()
     secret_checkpoints: tuple[str, ...] = ()
-    settings: Settings = {}
-    """The properties that every resource has."""
 
 
-class GroupEntry(Value, frozen=True, kw_only=True):
+class GroupEntry(Entry, frozen=True, kw_only=True):
     """A group in a configuration file, with its resources by name."""
 
     state: DesiredState | None = None
@@ -42,57 +44,28 @@ class GroupEntry(Value, frozen=True, kw_only=True):
     depends_on: str = ""
     """The groups and group sets that the group waits for."""
     resources: dict[str, ResourceEntry] = {}
-    settings: Settings = {}
 
 
-class GroupSetEntry(Value, frozen=True, kw_only=True):
+class GroupSetEntry(Entry, frozen=True, kw_only=True):
     """A group set in a configuration file."""
 
     groups: tuple[str, ...] = ()
     depends_on: str = ""
-    settings: Settings = {}
 
 
-class FenceDeviceEntry(Value, frozen=True, kw_only=True):
+class FenceDeviceEntry(Entry, frozen=True, kw_only=True):
     """A fence device in a configuration file. `plugs` maps each node to its outlet or ID on the device."""
 
-    agent: str
     plugs: dict[str, str] = {}
     parameters: dict[str, str] = {}
     secrets: tuple[str, ...] = ()
-    action: FenceAction = "off"
-    level: int = 1
-    delay_ms: int = 0
-    retries: int = 1
-    timeout_s: int = 30
-    managed_by: str = ""
 
 
-class AlertReceiverEntry(Value, frozen=True, kw_only=True):
+class AlertReceiverEntry(Entry, frozen=True, kw_only=True):
     """An alert receiver in a configuration file."""
 
-    mode: AlertMode
-    """How alerts are delivered: by mail, by an HTTP POST to a webhook, or by running a command."""
-    target: str = ""
-    """The mail addresses separated by commas, the URL of the webhook, or the absolute path of the command. Empty if the
-    URL is the secret `url`."""
-    severity: AlertSeverity = "warning"
-    """The lowest severity that the receiver gets. `warning` includes errors."""
-    kinds: tuple[str, ...] = ()
-    """The kinds of alerts that the receiver gets: `incident`, or codes of problems. Empty means all kinds."""
-    server: str = ""
-    """The mail server, as `HOST` or `HOST:PORT`. Empty means the mail server on the node that sends the alert."""
-    sender: str = ""
-    """The sender address of mails. Empty means `quorate` at the node that sends the alert."""
-    user: str = ""
-    """The SMTP user name, or the system user that runs the command. A command needs one."""
-    alive_every_s: int = 0
-    """If not 0, the webhook is an external monitor. It gets a heartbeat at this interval (10 to 86,400 seconds), and no
-    alerts."""
     secrets: tuple[str, ...] = ()
     """The names of the receiver's secrets. The file never contains their values."""
-    managed_by: str = ""
-    """The label of the configuration file that manages this object. Empty if no file does."""
 
 
 class Configuration(Value, frozen=True, kw_only=True):
@@ -106,7 +79,7 @@ class Configuration(Value, frozen=True, kw_only=True):
     cluster: Settings = {}
     nodes: dict[str, Settings] = {}
     networks: dict[str, Settings] = {}
-    checks: dict[str, CheckSettings] = {}
+    checks: dict[str, Entry] = {}
     groups: dict[str, GroupEntry] = {}
     group_sets: dict[str, GroupSetEntry] = {}
     fence_devices: dict[str, FenceDeviceEntry] = {}
@@ -129,6 +102,9 @@ class ConfigurationRequest(Value, frozen=True, kw_only=True):
     """The text of the file."""
     secrets: dict[str, dict[str, tuple[str, ...]]] = {}
     """The lines of each secret, by the name of its object and the name of the secret."""
+    prune: bool = False
+    """If true, the file is the whole configuration. Objects that it lacks are deleted, unless they have the label of
+    another file. Properties of the cluster, of nodes and of networks that it omits are reset."""
 
 
 class ConfigurationDifference(Value, frozen=True, kw_only=True):
@@ -141,5 +117,5 @@ class ConfigurationDifference(Value, frozen=True, kw_only=True):
     problems: tuple[Problem, ...] = ()
     """Why `quorate apply` would be refused now."""
     unmanaged_groups: tuple[str, ...] = ()
-    """If the file has no `managed_by` label: the groups without a label that it lacks. `quorate apply` leaves them
+    """Without `prune` and a `managed_by` label: the groups without a label that it lacks. `quorate apply` leaves them
     alone."""

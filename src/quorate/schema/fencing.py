@@ -7,6 +7,7 @@ from typing import Annotated, Literal, get_args
 from quorate.model.base import Value
 from quorate.model.cluster.fencing import FenceAction
 from quorate.model.formats import Timestamp, one_of
+from quorate.model.resources.properties import PropertyValue
 from quorate.schema.objects import Freshness
 
 
@@ -15,51 +16,27 @@ class NewFenceDevice(Value, frozen=True, kw_only=True):
 
     name: str
     """The name, unique among fence devices."""
-    agent: str
-    """The name of the fence agent, such as `fence_ipmilan`. Not a path."""
     plugs: dict[str, str]
     """The outlet or ID on the device for each node that it can fence, by node name."""
     parameters: dict[str, str] = {}
     """The parameters of the agent. One whose name suggests a secret, such as `password`, is stored as a secret."""
     secrets: dict[str, str] = {}
     """More parameters of the agent, which are stored encrypted and never shown."""
-    action: FenceAction = "off"
-    """Whether a fenced node stays off, or is powered on again. A level with several devices always uses `off`."""
-    level: int = 1
-    """From 1 to 9. The lowest level is tried first. A level succeeds only if all its devices succeed."""
-    delay_ms: int = 0
-    """The delay before the first call of the agent, up to 60,000 ms. A node that returns during it is not fenced."""
-    retries: int = 1
-    """How often a failed call of the agent is repeated: 0 to 10."""
-    timeout_s: int = 30
-    """The timeout for one call of the agent: 1 to 600 seconds."""
-    managed_by: str = ""
-    """The label of the configuration file that manages this object. Empty if no file does."""
+    properties: dict[str, PropertyValue] = {}
+    """The properties by name. `agent` is required. `quorate config show fence_device` lists all."""
 
 
 class FenceDeviceChange(Value, frozen=True, kw_only=True):
-    """The request to change a fence device. Fields that are None stay unchanged."""
+    """The request to change a fence device. What it omits stays unchanged."""
 
     parameters: dict[str, str | None] = {}
     """The parameters of the agent to set. None deletes one. A parameter that was a secret stays one."""
     secrets: dict[str, str | None] = {}
     """The parameters to store encrypted. None deletes one."""
-    agent: str | None = None
-    """The name of the fence agent, such as `fence_ipmilan`. Not a path."""
     plugs: dict[str, str] | None = None
     """The outlet or ID on the device for each node, by node name. Replaces all previous plugs."""
-    action: FenceAction | None = None
-    """Whether a fenced node stays off, or is powered on again. A level with several devices always uses `off`."""
-    level: int | None = None
-    """From 1 to 9. The lowest level is tried first. A level succeeds only if all its devices succeed."""
-    delay_ms: int | None = None
-    """The delay before the first call of the agent, up to 60,000 ms. A node that returns during it is not fenced."""
-    retries: int | None = None
-    """How often a failed call of the agent is repeated: 0 to 10."""
-    timeout_s: int | None = None
-    """The timeout for one call of the agent: 1 to 600 seconds."""
-    managed_by: str | None = None
-    """The label of the configuration file that manages this object. Empty if no file does."""
+    properties: dict[str, PropertyValue] = {}
+    """The properties to set. None resets one. `quorate config show fence_device` lists all."""
 
 
 class FenceAttemptView(Value, frozen=True, kw_only=True):
@@ -88,8 +65,6 @@ class FenceDeviceView(Value, frozen=True, kw_only=True):
 
     name: str
     """The name, unique among fence devices."""
-    agent: str
-    """The name of the fence agent, such as `fence_ipmilan`. Not a path."""
     plugs: dict[str, str]
     """The outlet or ID on the device for each node that it can fence, by node name."""
     parameters: dict[str, str]
@@ -98,18 +73,10 @@ class FenceDeviceView(Value, frozen=True, kw_only=True):
     """The names of the secret parameters."""
     secrets_missing: tuple[str, ...] = ()
     """The names of secret parameters whose values are missing after a restore. An administrator must set them again."""
-    action: FenceAction
-    """Whether a fenced node stays off, or is powered on again. A level with several devices always uses `off`."""
-    level: int
-    """From 1 to 9. The lowest level is tried first. A level succeeds only if all its devices succeed."""
-    delay_ms: int
-    """The delay before the first call of the agent, up to 60,000 ms. A node that returns during it is not fenced."""
-    retries: int
-    """How often a failed call of the agent is repeated: 0 to 10."""
-    timeout_s: int
-    """The timeout for one call of the agent: 1 to 600 seconds."""
     history: tuple[FenceAttemptView, ...] = ()
     """The most recent attempts to fence a node with this device, oldest first."""
+    properties: dict[str, PropertyValue] = {}
+    """All properties, such as `agent`. `quorate config show fence_device` lists all."""
 
 
 class FenceDeviceList(Value, frozen=True, kw_only=True):

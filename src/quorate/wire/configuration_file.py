@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from quorate.model.base import MutableState, Value, decode, encode
+from quorate.model.kinds import KINDS
 from quorate.model.problems import Problem, error, quote_name
 from quorate.schema.configuration import Configuration
 
@@ -200,7 +201,7 @@ def _without_defaults(value: Value) -> dict[str, Any]:
 
 
 def _entries(section: str, value: Any) -> Any:  # noqa: ANN401 - JSON is what it is
-    if section not in {"groups", "group_sets", "resources"} or not isinstance(value, dict):
+    if section not in {"resources", *(kind.section for kind in KINDS)} or not isinstance(value, dict):
         return value
     return {name: _with_settings(entry) for name, entry in value.items()}
 

@@ -313,11 +313,13 @@ async def test_restore_in_another_cluster_finds_nodes_by_name_or_by_the_given_ma
         assert found >= {"backup_node_unknown", "name_unknown"}
         done = await put_back(other, archive, map_nodes={"NODE2": "node1"})
         assert other.view.groups[other.group_id("web")].record.preferred_owners == (1,)
-        assert [problem.code for problem in done.problems] == [
-            "node_left_out",
-            "node_left_out",
-            "access_not_restored",
-            "group_left_offline",
+        assert [(problem.code, problem.where) for problem in done.problems] == [
+            ("node_replaced", "web.preferred_owners"),
+            ("node_left_out", "web.preferred_owners"),
+            ("node_replaced", "web/web-app.possible_owners"),
+            ("node_left_out", "web/web-app.possible_owners"),
+            ("access_not_restored", "users"),
+            ("group_left_offline", "web"),
         ]
         cluster = other.view.cluster
         assert cluster is not None
@@ -435,8 +437,7 @@ def hostile(world: NodeInMemory) -> tuple[tuple[str, Value], ...]:
 REFUSED = {
     "name_form", "name_in_use", "type_property_unknown", "property_required", "property_range",
     "circular_dependency", "resource_type_form", "checkpoint_of_system",
-    "backup_incomplete", "checkpoint_incomplete", "fence_agent_form", "fence_plug_form", "fence_parameter_reserved",
-    "fence_out_of_range",
+    "reference_unknown", "checkpoint_incomplete", "fence_agent_form", "fence_plug_form", "fence_parameter_reserved",
 }  # fmt: skip
 
 
@@ -447,9 +448,9 @@ async def test_restore_checks_objects_like_commands_do_and_reports_all_problems(
     assert await refused(world, archive) == REFUSED | {"network_left_out"}
     seen = await put_back(world, archive, preview=True)
     assert {problem.code for problem in seen.problems if problem.severity is Severity.ERROR} == REFUSED
-    missing = {problem.where for problem in seen.problems if problem.code == "backup_incomplete"}
+    missing = {problem.where for problem in seen.problems if problem.code == "reference_unknown"}
     assert missing == {
-        "resource/bad\x1b.depends_on",
+        "resource/web/bad\x1b.depends_on",
         "resource/none/web-APP.group",
         "resource/none/web-app.group",
         "set/.groups",

@@ -24,7 +24,7 @@ from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice
 
 SAVED = keyring_from_text(f"{PASSPHRASE_KEY_NAME} {'a1' * 32}\n")
-PDU = NewFenceDevice(name="PDU", agent="fence_twin", plugs={"node3": "7"}, secrets={"pin": "hush"})
+PDU = NewFenceDevice(name="PDU", plugs={"node3": "7"}, secrets={"pin": "hush"}, properties={"agent": "fence_twin"})
 
 
 async def create(world: NodeInMemory) -> None:
@@ -175,14 +175,16 @@ async def test_preview_of_a_restore_does_not_tell_if_a_secret_is_the_stored_one(
 
 async def test_restore_deletes_the_password_of_a_receiver_if_it_changes_the_server(world: NodeInMemory) -> None:
     mail = NewAlertReceiver(
-        name="ops", mode="mail", target="ops@example.org", server="a.test:587", user="ann", secrets={"password": "hush"}
+        name="ops",
+        secrets={"password": "hush"},
+        properties={"mode": "mail", "target": "ops@example.org", "server": "a.test:587", "user": "ann"},
     )
     await run(world, lambda v, o: create_receiver(v, mail, o))
     archive = await saved(world)
-    await run(world, lambda v, o: change_receiver(v, "ops", AlertReceiverChange(severity="error"), o))
+    await run(world, lambda v, o: change_receiver(v, "ops", AlertReceiverChange(properties={"severity": "error"}), o))
     assert await put_back(world, archive) == {}
     assert not world.view.alert_receivers["ops"].record.secrets["password"].missing
-    change = AlertReceiverChange(server="b.test:587", secrets={"password": "newer"})
+    change = AlertReceiverChange(secrets={"password": "newer"}, properties={"server": "b.test:587"})
     await run(world, lambda v, o: change_receiver(v, "ops", change, o))
     assert (await put_back(world, archive)).keys() == {"secret_not_restored"}
     assert world.view.alert_receivers["ops"].record.secrets["password"].missing

@@ -23,10 +23,10 @@ from quorate.schema.fencing import NewFenceDevice
 
 GOOD = NewFenceDevice(
     name="ipmi",
-    agent="fence_twin",
     plugs={"node3": "7"},
     parameters={"ip": "10.0.9.3", "passwd": "hidden one"},
     secrets={"pin": "hidden two"},
+    properties={"agent": "fence_twin"},
 )
 
 
@@ -37,18 +37,16 @@ def create(request: NewFenceDevice = GOOD, *, installed: bool = True) -> Command
 async def test_fence_device_is_refused_with_all_errors_together_but_without_secrets(world: NodeInMemory) -> None:
     bad = NewFenceDevice(
         name="?",
-        agent="/bin/sh",
         plugs={"node3": "", "node9": "1"},
         parameters={"action": "on", "two words": "x", "pin": "a\nb", "method": "Cycle"},
         secrets={"pin": "c"},
-        level=0,
-        timeout_s=0,
+        properties={"agent": "/bin/sh", "level": 0, "timeout_s": 0},
     )
     with pytest.raises(Refused) as caught:
         await run(world, create(bad))
     assert {problem.code for problem in caught.value.problems} == {
         "name_form", "fence_agent_form", "fence_plug_form", "name_unknown", "fence_parameter_reserved",
-        "fence_parameter_form", "fence_value_form", "fence_parameter_twice", "fence_out_of_range",
+        "fence_parameter_form", "fence_value_form", "fence_parameter_twice", "property_range",
         "fence_method_unsafe",
     }  # fmt: skip
     assert "a\nb" not in str(caught.value)
@@ -58,7 +56,7 @@ async def test_fence_device_is_refused_with_all_errors_together_but_without_secr
 @pytest.mark.parametrize("agent", ["fence_scsi", "fence_mpath", "fence_kdump"])
 async def test_agent_that_can_succeed_while_the_node_runs_is_refused(world: NodeInMemory, agent: str) -> None:
     """Without unfencing, no node has a key. Then fence_scsi says "Success: Already OFF", and does nothing."""
-    assert await refused(world, create(replace(GOOD, agent=agent))) == {"fence_agent_no_proof"}
+    assert await refused(world, create(replace(GOOD, properties={"agent": agent}))) == {"fence_agent_no_proof"}
 
 
 async def test_fence_device_cannot_be_created_or_deleted_twice(world: NodeInMemory) -> None:

@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 from in_memory.commands_run import problems_of, run
 from in_memory.node_in_memory import NodeInMemory, cluster_spec, node_spec
 
-from quorate.control.cluster.heartbeat_settings import timing_problems
 from quorate.control.cluster.properties import change_cluster
 from quorate.control.queries.status import cluster_status
+from quorate.control.rules.heartbeat_settings import timing_problems
 from quorate.core.authority.heartbeat_intervals import LOCALITIES, Locality
 from quorate.core.authority.timings import PROFILES, HeartbeatTiming
 from quorate.core.network.discovery import heartbeat_intervals_of, heartbeat_settings_of, timings_of

@@ -129,7 +129,7 @@ async def test_type_is_removed_only_without_resources_and_other_files_stay(
     removal = unregister()(cluster.view, new_change_context(cluster, "ben", ""))
     await make_resource(cluster, "r", type="own")
     assert not (await cluster.store.commit(removal.guards, removal.writes)).succeeded, "the resource came first"
-    assert await refused(cluster, unregister()) == {"type_in_use"}
+    assert await refused(cluster, unregister()) == {"still_in_use"}
 
     await run(cluster, lambda view, change_context: delete_resource(view, "r", change_context))
     await run(cluster, unregister())
@@ -168,7 +168,7 @@ async def test_bad_type_is_refused_and_changes_nothing(
 
 async def test_names_of_types_ignore_case_and_a_built_in_type_stays(cluster: NodeInMemory) -> None:
     await put_type(cluster)
-    assert await refused(cluster, register(CODE, "Own")) == {"name_in_use"}
+    assert "name_in_use" in await refused(cluster, register(CODE, "Own"))
     assert await refused(cluster, unregister("Redis")) == {"type_not_removable"}
     assert (await run(cluster, unregister("OWN"))).name == "own"
     assert not cluster.view.registered_types

@@ -135,7 +135,9 @@ async def test_machine_can_join_only_with_compatible_software(world: NodeInMemor
 
 
 async def test_property_that_version_1_0_does_not_know_needs_the_next_level(world: NodeInMemory) -> None:
-    monitor = NewAlertReceiver(name="m", mode="webhook", target="http://127.0.0.1:9/", alive_every_s=60)
+    monitor = NewAlertReceiver(
+        name="m", properties={"mode": "webhook", "target": "http://127.0.0.1:9/", "alive_every_s": 60}
+    )
     found = await problems_of(world, run(world, lambda view, made: create_receiver(view, monitor, made)))
     assert [one.code for one in found] == ["property_needs_level"]
     for node in (1, 2, 3):

@@ -96,7 +96,7 @@ async def test_group_sets_fence_devices_and_quorum_settings_are_told(world: Node
     assert [what for _, what in newest_events(world, 99)][before:] == [
         "group set tier was created", "group set tier was changed: startup_delay_s", "group set tier was deleted",
         "fence device ipmi was created", "fence device ipmi was changed: level", "fence device ipmi was deleted",
-        "the quorum settings were changed: dynamic_votes",
+        *["the quorum settings were changed: dynamic_votes"] * 2,  # without a record, the defaults apply again
     ]  # fmt: skip
 
 

@@ -189,7 +189,9 @@ async def test_restore_in_another_cluster_reports_secret_checkpoints_as_left_out
 
 
 async def test_restore_adds_deleted_fence_devices_and_removes_new_ones(world: NodeInMemory) -> None:
-    request = NewFenceDevice(name="pdu", agent="fence_apc", plugs={"node1": "1"}, secrets={"passwd": "hush"})
+    request = NewFenceDevice(
+        name="pdu", plugs={"node1": "1"}, secrets={"passwd": "hush"}, properties={"agent": "fence_apc"}
+    )
     await run(world, lambda v, o: fencing.create_device(v, request, installed=True, change_context=o))
     archive = (await take_backup(world, "ann", "")).archive
     before = without_secret_values(world.view.fence_devices["pdu"].record)

@@ -9,8 +9,9 @@ from in_memory.commands_run import Command, make_group, make_resource, problems_
 from in_memory.database_group import DatabaseGroup
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.control.groups.resource_definition import change_resource, validate_resource_spec
+from quorate.control.groups.resource_definition import change_resource
 from quorate.control.nodes.pause_drain_stop import rename_node
+from quorate.control.rules.resources import validate_resource_spec
 from quorate.core.placement.replicas import durability_policy_of
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
@@ -67,7 +68,9 @@ async def test_type_that_never_waits_for_a_replica_refuses_a_durability(
 
 async def test_backup_with_an_impossible_durability_is_noticed(world: NodeInMemory) -> None:
     spec = replace((await DatabaseGroup(world).start()).spec, required_standbys=2)
-    problems = validate_resource_spec(spec, world.types.find("postgresql"))
+    manifest = world.types.find("postgresql")
+    assert manifest is not None
+    problems = validate_resource_spec(spec, manifest)
     assert [one.code for one in problems] == ["more_required_than_synchronous"]
 
 

@@ -108,7 +108,7 @@ async def test_group_set_can_be_changed_and_deleted_only_if_no_group_depends_on_
     (shown,) = group_sets.list_group_sets(world).sets
     assert (shown.startup_count, shown.is_global, shown.groups, shown.startup_delay_s) == (None, True, ("db",), 5)
     await run(world, depend("web", "[databases]"))
-    assert await refused(world, lambda v, o: group_sets.delete_group_set(v, "databases", o)) == {"set_in_use"}
+    assert await refused(world, lambda v, o: group_sets.delete_group_set(v, "databases", o)) == {"still_in_use"}
     await run(world, depend("web", ""))
     await run(world, lambda v, o: group_sets.delete_group_set(v, "databases", o))
     assert group_sets.list_group_sets(world).sets == ()

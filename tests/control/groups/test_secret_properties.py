@@ -15,13 +15,13 @@ from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import new_change_context
 from quorate.control.execution.secret_values import secret_associated_data
 from quorate.control.groups.copy_resource import copy_resource
-from quorate.control.groups.requirements import resource_start_problems
 from quorate.control.groups.resource import delete_resource
 from quorate.control.groups.resource_definition import change_resource
 from quorate.control.history.past_changes import read_history
 from quorate.control.history.revert import revert_change
 from quorate.control.history.set_properties import set_properties
 from quorate.control.queries.objects import show_resource
+from quorate.control.rules.requirements import resource_start_problems
 from quorate.model import keys
 from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import encode, replace

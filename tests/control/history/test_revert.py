@@ -146,7 +146,7 @@ async def test_revert_restores_deleted_objects_and_deletes_created_ones(world: N
     assert specs(world) == before
     made = next(change for change in reversed((await read_history(world)).changes) if change.edits)
     assert made.record.verb == "create"
-    assert "group_not_empty" in await refused(world, made.id), "the ordinary command refuses"
+    assert "still_in_use" in await refused(world, made.id)
     await revert(world, deletion)  # the objects exist already: nothing changes
     for name in ("site", "addr"):
         await run(world, lambda v, o, name=name: resources.delete_resource(v, name, o, drop_dependencies=False))  # type: ignore[misc]
@@ -162,7 +162,7 @@ async def test_revert_is_refused_if_an_object_that_it_needs_was_deleted(world: N
     await set_resource(world, depends_on="")
     dropped = await newest(world)
     await run(world, lambda v, o: resources.delete_resource(v, "addr", o, drop_dependencies=False))
-    assert "name_unknown" in await refused(world, dropped)
+    assert "reference_unknown" in await refused(world, dropped)
     await run(world, lambda v, o: resources.delete_resource(v, "site", o, drop_dependencies=False))
     assert "was deleted later" in (await refused(world, change))["deleted_since"]
     assert "change_unknown" in await refused(world, "NONE")
@@ -250,7 +250,9 @@ async def test_revert_restores_group_sets_and_dependencies_of_groups(world: Node
 
 
 async def test_revert_restores_parameters_of_fence_devices_but_not_secrets(world: NodeInMemory) -> None:
-    new = NewFenceDevice(name="pdu", agent="fence_apc", plugs={"node1": "1"}, parameters={"ip": "10.0.0.1"})
+    new = NewFenceDevice(
+        name="pdu", plugs={"node1": "1"}, parameters={"ip": "10.0.0.1"}, properties={"agent": "fence_apc"}
+    )
     await run(world, lambda v, o: fencing.create_device(v, new, True, o))
     device = world.view.fence_devices["pdu"].record
     edit = FenceDeviceChange(parameters={"ip": None, "ssh": "1"}, secrets={"passwd": "hush"})
@@ -278,16 +280,22 @@ async def test_revert_restores_quorum_settings(world: NodeInMemory) -> None:
     assert "quorum_storage_missing" in await refused(world, await newest(world))
 
 
-async def test_revert_of_a_deleted_fence_device_is_refused_as_history_keeps_no_secrets(world: NodeInMemory) -> None:
-    request = NewFenceDevice(name="pdu", agent="fence_apc", plugs={"node1": "1"}, secrets={"passwd": "hush"})
+async def test_revert_of_a_deleted_fence_device_asks_for_its_secrets_as_history_keeps_no_secrets(
+    world: NodeInMemory,
+) -> None:
+    request = NewFenceDevice(
+        name="pdu", plugs={"node1": "1"}, secrets={"passwd": "hush"}, properties={"agent": "fence_apc"}
+    )
     await run(world, lambda v, o: fencing.create_device(v, request, True, o))
     made = await newest(world)
     await run(world, lambda v, o: fencing.delete_device(v, "pdu", o))
     deletion = await newest(world)
     kept = await world.store.read(prefixes=(keys.CHANGE_VALUES, keys.AUDIT))
     assert not any(b"hush" in item.value for item in kept.items)
-    assert "passwd" in (await refused(world, deletion))["secret_not_kept"]
     assert not (await revert(world, made)).changed
+    (missing,) = (await revert(world, deletion)).warnings
+    assert missing.remedy.endswith("quorate fence set pdu --secret-file passwd=FILE")
+    assert fencing.show_device(world, "pdu").secrets_missing == ("passwd",)
 
 
 async def test_history_refuses_a_revision_that_it_no_longer_keeps(world: NodeInMemory) -> None:
@@ -318,10 +326,13 @@ def test_history_compresses_many_values_and_leaves_out_too_many() -> None:
 
 
 async def test_revert_restores_a_changed_or_deleted_receiver_of_alerts(world: NodeInMemory) -> None:
-    new = NewAlertReceiver(name="ops", mode="mail", target="ops@example.org", severity="error")
+    new = NewAlertReceiver(name="ops", properties={"mode": "mail", "target": "ops@example.org", "severity": "error"})
     await run(world, lambda v, o: alerts.create_receiver(v, new, o))
     receiver = world.view.alert_receivers["ops"].record
-    await run(world, lambda v, o: alerts.change_receiver(v, "ops", AlertReceiverChange(target="a@example.org"), o))
+    await run(
+        world,
+        lambda v, o: alerts.change_receiver(v, "ops", AlertReceiverChange(properties={"target": "a@example.org"}), o),
+    )
     await revert(world, await newest(world))
     assert world.view.alert_receivers["ops"].record == receiver
     await run(world, lambda v, o: alerts.delete_receiver(v, "ops", o))
@@ -335,7 +346,7 @@ async def test_revert_restores_names_the_group_of_a_resource_and_a_fence_device(
     await run(
         world,
         lambda v, o: fencing.create_device(
-            v, NewFenceDevice(name="pdu", agent="fence_apc", plugs={"node2": "1"}), True, o
+            v, NewFenceDevice(name="pdu", plugs={"node2": "1"}, properties={"agent": "fence_apc"}), True, o
         ),
     )
     before, device = specs(world), world.view.fence_devices["pdu"].record

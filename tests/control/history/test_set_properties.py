@@ -15,8 +15,12 @@ from quorate.control.groups import group_sets
 from quorate.control.history.set_properties import set_properties
 from quorate.model import keys
 from quorate.model.base import decode
+from quorate.model.cluster.checks import CheckSpec
 from quorate.model.cluster.enrolment import AuditRecord
+from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.cluster.topology import NetworkSpec
+from quorate.model.kinds import key_of
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.group_sets import GroupSetRequest
@@ -136,6 +140,8 @@ async def test_property_list_names_the_source_of_each_value(world: NodeInMemory)
 async def test_property_list_contains_every_property_of_every_class(world: NodeInMemory) -> None:
     from quorate.model.common_properties import PROPERTY_SCHEMAS
 
+    others = (CheckSpec(name="c"), FenceDevice(name="f", agent="a"), AlertReceiver(name="r", mode="mail", target=""))
+    await world.put(*((key_of(spec), spec) for spec in others))
     found = (await asyncio.to_thread(properties_of, world, "", "")).objects
     assert {one.kind for one in found} == set(PROPERTY_SCHEMAS)
     for one_object in found:

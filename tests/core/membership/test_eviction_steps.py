@@ -6,7 +6,7 @@ import pytest
 from fakes.store_engine import MAX_REQUEST_BYTES, MAX_TXN_OPS
 from in_memory.small_views import Cluster
 
-from quorate.control.nodes.properties import vote_removal_problems
+from quorate.control.rules.nodes import vote_removal_problems
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Peer, PeerObservation, SentinelDesiredState, SentinelReport

@@ -92,7 +92,7 @@ class Browser:
 async def add_past(world: NodeInMemory) -> None:
     """Let the cluster have a receiver of alerts, an alert, drills, and an interruption of the group `web`."""
     now_s = world.wall_time_s()
-    ops = NewAlertReceiver(name="ops", mode="mail", target="ops@example.org")
+    ops = NewAlertReceiver(name="ops", properties={"mode": "mail", "target": "ops@example.org"})
     await run(world, lambda view, context: create_receiver(view, ops, context))
     alert = Alert(
         id="1", kind="group_not_online", severity="error", subject="group.web", what="group web is not online",

@@ -97,7 +97,7 @@ class NodeInMemory:
 
     def __post_init__(self) -> None:
         self.store: MemoryClient = self.engine.client("faces")
-        self._chance = itertools.count(1)
+        self._chance = itertools.count(1 + ((self.node - 1) << 32))  # two nodes must not make the same ids
         self.newest_witness_log = WitnessLogPositionFile(self.signer._file_paths.seen_witness_log).newest
         self.workers: dict[WorkerName, Worker] = {name: MemoryWorker() for name in get_args(WorkerName)}
         self.plan_lock = asyncio.Lock()

@@ -64,7 +64,7 @@ def renamed(before: Names) -> Names:
     found: Names = {}
     for place, names in before.items():
         if not place.startswith("quorate "):
-            owner = "alert receiver" if place == "configuration file AlertReceiverEntry" else place
+            owner = place.replace("alert_receiver", "alert receiver")
             found[place] = {current_property_name(owner.removeprefix("properties of a "), name) for name in names}
             continue
         _, path = leaf_of(replace_deprecated_names(main, place.split()[1:])[0])
@@ -119,7 +119,7 @@ def _monitoring() -> Places:
 def _files() -> Places:
     yield "node.toml", Settings.__struct_fields__
     for name, schema in msgspec.json.schema(Configuration)["$defs"].items():
-        yield f"configuration file {name}", schema.get("properties", ())
+        yield f"configuration file {name}", schema.get("properties", ())  # and the properties of its kind
     for kind in PROPERTY_SCHEMAS.values():
         yield f"properties of a {kind.name}", [one.name for one in kind.settable]
     for name in BUILT_IN_TYPES:

@@ -41,7 +41,7 @@ def page() -> str:
     """Return the whole page."""
     text = [HEAD]
     for kind in PROPERTY_SCHEMAS.values():
-        text += [f"## {kind.name.capitalize()}", ""]
+        text += [f"## {kind.name.replace('_', ' ').capitalize()}", ""]
         if kind.settable:
             text += [
                 "| Property | WSFC name | Type | Unit | Range | Default | Meaning |",
@@ -49,9 +49,10 @@ def page() -> str:
             ]
             text += [_row(definition) for definition in kind.settable]
             text.append("")
-        text += ["Only shown:", "", "| Property | WSFC name | Meaning |", "|---|---|---|"]
-        text += [f"| `{d.name}` | {d.reference_alias} | {d.words} |" for d in kind.read_only]
-        text.append("")
+        if kind.read_only:
+            text += ["Only shown:", "", "| Property | WSFC name | Meaning |", "|---|---|---|"]
+            text += [f"| `{d.name}` | {d.reference_alias} | {d.words} |" for d in kind.read_only]
+            text.append("")
     text += ["## Properties of WSFC that are not offered", ""]
     text += ["| Class | Properties | | Reason |", "|---|---|---|---|"]
     text += [

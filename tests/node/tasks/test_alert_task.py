@@ -30,7 +30,7 @@ from quorate.runtime.overriding import override
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.api_operation import RESPONSE_TIMEOUT_S
 
-OPS = NewAlertReceiver(name="ops", mode="webhook", secrets={"url": "https://chat.example.org/7"})
+OPS = NewAlertReceiver(name="ops", secrets={"url": "https://chat.example.org/7"}, properties={"mode": "webhook"})
 
 
 class PartlySilentSender(MemoryAlertSender):
@@ -91,7 +91,7 @@ async def test_problem_is_recorded_sent_and_its_result_recorded(tmp_path: Path) 
 async def test_receiver_that_never_responds_delays_nobody_else(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world:
         for name in ("ops", "slow"):
-            made = NewAlertReceiver(name=name, mode="webhook", target="https://chat.example.org/7")
+            made = NewAlertReceiver(name=name, properties={"mode": "webhook", "target": "https://chat.example.org/7"})
             await run(world, lambda v, c, made=made: create_receiver(v, made, c))  # type: ignore[misc]
         context, sender = GivenContext(world.view, world.store), PartlySilentSender()
         context.clock = world.wall_time_s
@@ -153,19 +153,23 @@ async def no_problems() -> list[Problem]:
 
 async def test_receiver_is_checked_changed_and_tested_and_its_secrets_are_not_shown(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world:
-        wrong = NewAlertReceiver(name="a", mode="mail", target="nobody", server="two words", kinds=("sunshine",))
+        wrong = NewAlertReceiver(
+            name="a", properties={"mode": "mail", "target": "nobody", "server": "two words", "kinds": ["sunshine"]}
+        )
         assert await refused(world, lambda view, change_context: create_receiver(view, wrong, change_context)) == {
             *("mail_address_form", "mail_server_form", "alert_kind_unknown"),
         }
-        program = NewAlertReceiver(name="a", mode="command", target="tell-me", secrets={"password": "x"})
+        program = NewAlertReceiver(
+            name="a", secrets={"password": "x"}, properties={"mode": "command", "target": "tell-me"}
+        )
         assert await refused(world, lambda view, change_context: create_receiver(view, program, change_context)) == {
             *("alert_command_form", "alert_command_user", "input_unknown"),
         }
         await run(world, lambda view, change_context: create_receiver(view, OPS, change_context))
         shown = show_receiver(world, "ops")
-        assert (shown.target, shown.secrets) == ("", ("url",))
+        assert (shown.properties["target"], shown.secrets) == ("", ("url",))
         assert b"chat.example.org" not in world.engine.engine.read(prefixes=[keys.SPEC_ALERT_RECEIVER]).items[0].value
-        open_now = AlertReceiverChange(target="https://chat.example.org/8", secrets={"url": None})
+        open_now = AlertReceiverChange(secrets={"url": None}, properties={"target": "https://chat.example.org/8"})
         await run(world, lambda view, change_context: change_receiver(view, "ops", open_now, change_context))
         assert show_receiver(world, "ops").secrets == ()
         tested = await send_test_alert(world, "ops")

@@ -34,7 +34,7 @@ URL = "https://example.org/7"
 
 
 async def add_receiver(world: NodeInMemory, name: str, **settings: Any) -> None:
-    made = NewAlertReceiver(name=name, mode="webhook", **settings)
+    made = NewAlertReceiver(name=name, secrets=settings.pop("secrets", {}), properties={"mode": "webhook", **settings})
     await run(world, lambda view, change_context: create_receiver(view, made, change_context))
 
 
@@ -91,7 +91,7 @@ class Node:
 async def node(tmp_path: Path) -> AsyncIterator[Node]:
     async with faces_world(tmp_path) as world:
         await add_receiver(world, "ops", secrets={"url": URL})
-        await add_receiver(world, "filtered", target=URL, kinds=("incident",))
+        await add_receiver(world, "filtered", target=URL, kinds=["incident"])
         await add_receiver(world, "monitor", target=URL, alive_every_s=60)
         made = Node(world, tmp_path)
         await made.start_service()
@@ -229,12 +229,14 @@ async def test_monitor_gets_heartbeats_only_while_the_coordinator_can_write(node
 
 async def test_wrong_monitor_gets_all_problems_and_narrow_filters_get_a_warning(node: Node) -> None:
     world = node.world
-    wrong = NewAlertReceiver(name="a", mode="mail", target="a@example.org", severity="error", alive_every_s=9)
+    wrong = NewAlertReceiver(
+        name="a", properties={"mode": "mail", "target": "a@example.org", "severity": "error", "alive_every_s": 9}
+    )
     found = await refused(world, lambda view, change_context: create_receiver(view, wrong, change_context))
     assert found == {"alive_needs_webhook", "alive_with_filters", "alive_interval"}
 
     async def remedies_after_narrowing(name: str) -> list[str]:
-        narrow = AlertReceiverChange(kinds=("incident",), alive_every_s=0)
+        narrow = AlertReceiverChange(properties={"kinds": ["incident"], "alive_every_s": 0})
         await run(world, lambda view, change_context: change_receiver(view, name, narrow, change_context))
         return [one.remedy for one in cluster_status(world).problems if one.code == "alerts_miss_outage"]
 

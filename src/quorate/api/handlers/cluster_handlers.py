@@ -15,6 +15,7 @@ from quorate.control.execution.read_context import cache_freshness, freeze_conte
 from quorate.control.groups import checkpoints, dependency_changes
 from quorate.control.queries import availability, incidents, properties, quorum
 from quorate.control.queries.stale_data import stale_data_problem
+from quorate.control.rules.quorum import witness_address_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
@@ -117,7 +118,7 @@ async def set_quorum(call: ApiCall[QuorumRequest]) -> ChangeResponse:
     """Change the quorum model while the cluster is running."""
     kind, path = quorum_setting.requested_storage(call.body)
     usable = path.startswith("/") or kind in LIGHT_WITNESS_STORAGE_KINDS
-    usable = usable or (kind == "witness" and not quorum_setting.witness_address_problems(path))
+    usable = usable or (kind == "witness" and not witness_address_problems(path))
     problems = await call.context.check_storage(kind, path) if usable else ()
     return await call.run_change(
         lambda view, change_context: quorum_setting.set_quorum(view, call.body, problems, change_context),
@@ -161,7 +162,7 @@ async def remove_checkpoint(call: ApiCall[NoInput]) -> ChangeResponse:
 
 async def create_fence_device(call: ApiCall[NewFenceDevice]) -> ChangeResponse:
     """Create a fence device. The cluster uses it immediately."""
-    installed = call.context.agents.has(call.body.agent)
+    installed = call.context.agents.has(str(call.body.properties.get("agent")))
     return await call.run_change(
         lambda view, change_context: fence_devices.create_device(view, call.body, installed, change_context)
     )

@@ -17,8 +17,8 @@ from quorate.api.handlers.preflight_handlers import (
 )
 from quorate.api.inputs import truncate_problems
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, validate_resource_properties
-from quorate.control.configuration.commands import ApplyConfigInput
 from quorate.control.configuration.export import commands_to_set_secrets, desired_state, export_configuration
+from quorate.control.configuration.wanted import ApplyConfigInput
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import TemporarilyRefused, with_config_unchanged_guard
@@ -70,7 +70,9 @@ async def compare_configuration_file(call: ApiCall[ConfigurationRequest]) -> Con
     wanted, content = read_configuration(call.body.text)
     if content.problems:
         raise Refused(_with_line_numbers(content, content.problems))
-    objects, problems = compare_configuration(call.context.view, wanted, call.step_context())
+    objects, problems = compare_configuration(
+        call.context.view, ApplyConfigInput(wanted, prune=call.body.prune), call.step_context()
+    )
     shown = truncate_problems(_with_line_numbers(content, (*content.warnings, *problems)))
     listed, groups = set(map(str.casefold, wanted.groups)), call.context.view.stored_groups.values()
     others = sorted(one.record.name for one in groups if not one.record.managed_by and one.record.id != CORE_GROUP_ID)
@@ -78,7 +80,9 @@ async def compare_configuration_file(call: ApiCall[ConfigurationRequest]) -> Con
         as_of=cache_freshness(call.context),
         objects=objects,
         problems=shown,
-        unmanaged_groups=tuple(name for name in others if name.casefold() not in listed and not wanted.managed_by),
+        unmanaged_groups=tuple(
+            name for name in others if name.casefold() not in listed and not (wanted.managed_by or call.body.prune)
+        ),
     )
 
 
@@ -104,10 +108,16 @@ async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> Chang
                     *await check_properties(call, entry.type, values, current),
                     *(() if current else await check_disks(call, replace(new, properties=entry.properties))),
                 ]
-    agents = {device.agent for device in wanted.fence_devices.values()}
+    agents = {str(device.settings.get("agent")) for device in wanted.fence_devices.values()}
     absent = frozenset(agent for agent in agents if not context.agents.has(agent))
     given = ApplyConfigInput(
-        wanted, not content.problems, call.body.secrets, violations, absent, await _already_running(call, wanted)
+        wanted,
+        not content.problems,
+        call.body.prune,
+        call.body.secrets,
+        violations,
+        absent,
+        await _already_running(call, wanted),
     )
     return await _plan_and_commit(call, given, content)
 

@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, get_args, get_type_hints
 
 from quorate.api.inputs import parse_fields
 from quorate.model.base import Value, replace
+from quorate.model.kinds import KINDS
 from quorate.model.old_names import current_property_name
 from quorate.model.problems import Problem, Refused, deprecation_warnings, error, quote_name
-from quorate.model.text.amounts import parse_amount
-from quorate.schema.checks import CheckSettings
 from quorate.schema.configuration import (
     AlertReceiverEntry,
     Configuration,
     FenceDeviceEntry,
     GroupEntry,
-    GroupSetEntry,
     ResourceEntry,
     Settings,
 )
@@ -24,6 +22,9 @@ from quorate.wire.configuration_file import ParsedConfigurationFile, parse_confi
 
 ValueT = TypeVar("ValueT", bound=Value)
 _OWNERS: Final[dict[type[Value], str]] = {GroupEntry: "group", AlertReceiverEntry: "alert receiver"}
+_ENTRIES: Final = {
+    kind.section: get_args(get_type_hints(Configuration)[kind.section])[1] for kind in KINDS if kind.section
+}
 
 
 def read_configuration(text: str) -> tuple[Configuration, ParsedConfigurationFile]:
@@ -44,15 +45,8 @@ def read_configuration(text: str) -> tuple[Configuration, ParsedConfigurationFil
         for name, entry, path in reader.maps(data.get("groups"), "groups")
     }
     sections: dict[str, Any] = {
-        "checks": reader.entries(CheckSettings, data.get("checks"), "checks"),
+        **{name: reader.entries(entry, data.get(name), name) for name, entry in _ENTRIES.items() if name != "groups"},
         "groups": groups,
-        "group_sets": reader.entries(GroupSetEntry, data.get("group_sets"), "group_sets"),
-        "fence_devices": {
-            name: device
-            for name, entry, path in reader.maps(data.get("fence_devices"), "fence_devices")
-            if (device := reader.entry(FenceDeviceEntry, _normalize_device(entry), path)) is not None
-        },
-        "alert_receivers": reader.entries(AlertReceiverEntry, data.get("alert_receivers"), "alert_receivers"),
         "cluster": reader.with_current_names(
             "cluster", reader.settings(data.get("cluster") or {}, "cluster"), "cluster"
         ),
@@ -113,6 +107,8 @@ class _Reader:
             own = set(kind.__struct_fields__) - {"settings"}
             fields = {name: value for name, value in entry.items() if name in own}
             fields["settings"] = self.settings({n: v for n, v in entry.items() if n not in own}, path)
+        if kind is FenceDeviceEntry:
+            fields = _with_texts(fields)
         if isinstance(names := fields.get("depends_on"), list):  # YAML reads `[address, disk]` as a list
             fields["depends_on"] = " and ".join(f"[{name}]" for name in names)
         if isinstance(fields.get("properties"), dict):
@@ -140,23 +136,13 @@ class _Reader:
         self.problems.append(error("file_value_unusable", where=path, name=name, expected=expected))
 
 
-def _normalize_device(entry: dict[str, Any]) -> dict[str, Any]:
-    """Convert a fence device's plugs and parameters to strings, because users write numbers unquoted.
-
-    Also parse durations that have units.
-    """
+def _with_texts(device: dict[str, Any]) -> dict[str, Any]:
+    """Convert a fence device's plugs and parameters to strings, because users write numbers unquoted."""
 
     def text(value: object) -> object:
         return (
             str(value).lower() if isinstance(value, bool) else str(value) if isinstance(value, int | float) else value
         )
 
-    for name, unit in (("delay_ms", "ms"), ("timeout_s", "s")):
-        if (amount := parse_amount(str(entry.get(name)), unit)) is not None:
-            entry = {**entry, name: amount}
-    return {
-        name: {n: text(v) for n, v in value.items()}
-        if name in {"plugs", "parameters"} and isinstance(value, dict)
-        else value
-        for name, value in entry.items()
-    }
+    tables = (name for name in ("plugs", "parameters") if isinstance(device.get(name), dict))
+    return device | {name: {key: text(value) for key, value in device[name].items()} for name in tables}

@@ -40,9 +40,7 @@ async def create_alert_receiver(call: ApiCall[NewAlertReceiver]) -> ChangeRespon
     response = await call.run_change(
         lambda view, context: alert_receivers.create_receiver(view, new, context), until_committed
     )
-    return await with_path_warning(
-        response, (ALERT_COMMAND_PROPERTY,), {ALERT_COMMAND_PROPERTY.name: new.target, "user": new.user}
-    )
+    return await _with_command_warning(response, new.properties)
 
 
 @single_change_handler
@@ -55,5 +53,11 @@ async def change_alert_receiver(call: ApiCall[AlertReceiverChange]) -> ChangeRes
     known = call.context.view.alert_receivers.get(response.name.casefold())
     if known is None:
         return response
-    values = {ALERT_COMMAND_PROPERTY.name: given.target or known.record.target, "user": given.user or known.record.user}
+    return await _with_command_warning(
+        response, {"target": known.record.target, "user": known.record.user, **given.properties}
+    )
+
+
+async def _with_command_warning(response: ChangeResponse, receiver: Mapping[str, PropertyValue]) -> ChangeResponse:
+    values = {ALERT_COMMAND_PROPERTY.name: receiver.get("target"), "user": receiver.get("user")}
     return await with_path_warning(response, (ALERT_COMMAND_PROPERTY,), values)

@@ -10,8 +10,8 @@ from quorate.api.call import ApiCall
 from quorate.control.execution.executor import TemporarilyRefused
 from quorate.control.groups.already_running import RunningProbeResult
 from quorate.control.groups.property_preflight import preflight_problems, properties_for_preflight
-from quorate.control.groups.replicated_disks import disks_by_device
 from quorate.control.queries import resource_preflight as checks
+from quorate.control.rules.replicated_disks import disks_by_device
 from quorate.core.placement.replicas import possible_owner_nodes
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace

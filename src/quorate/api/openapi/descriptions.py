@@ -112,7 +112,10 @@ REQUEST_EXAMPLES: Final[Mapping[type[Value], Value]] = {
             objects=(ObjectPropertiesRequest(kind="group", name="shop", properties={"failover_threshold": 3}),)
         ),
         NewFenceDevice(
-            name="pdu", agent="fence_apc_snmp", plugs={"node1": "7", "node2": "8"}, parameters={"ip": "192.0.2.9"}
+            name="pdu",
+            properties={"agent": "fence_apc_snmp"},
+            plugs={"node1": "7", "node2": "8"},
+            parameters={"ip": "192.0.2.9"},
         ),
         BatchRequest(
             title="the shop",

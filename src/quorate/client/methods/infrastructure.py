@@ -100,7 +100,7 @@ class FenceDevices(Subject[M]):
 
     @method
     async def set(self, name: str, change: FenceDeviceChange, **options: Unpack[Options]) -> Pending[M]:
-        """Change a fence device. Fields that are None stay unchanged."""
+        """Change a fence device. What the change omits stays unchanged."""
         return await self._change(api.CHANGE_FENCE_DEVICE(name, body=change), options)
 
     @method

@@ -38,7 +38,7 @@ class Alerts(Subject[M]):
 
     @method
     async def set(self, name: str, change: AlertReceiverChange, **options: Unpack[Options]) -> Pending[M]:
-        """Change a receiver. Fields that are None stay unchanged."""
+        """Change a receiver. Properties and secrets that the change omits stay unchanged."""
         return await self._change(api.CHANGE_ALERT_RECEIVER(name, body=change), options)
 
     @method

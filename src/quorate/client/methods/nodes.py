@@ -9,7 +9,7 @@ from quorate.client.changes import Options, Pending, Properties, Subject
 from quorate.client.modes import M, method
 from quorate.schema import api
 from quorate.schema.changes import PropertyChange, RenameRequest
-from quorate.schema.checks import CheckChange, CheckView, NewCheck
+from quorate.schema.checks import CheckView, NewCheck
 from quorate.schema.explanations import NodeExplanation
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, FaultDomainView, NewFaultDomain
 from quorate.schema.groups import MaintenanceRequest
@@ -159,9 +159,9 @@ class Checks(Subject[M]):
         return await self._change(api.CREATE_CHECK(body=new), options)
 
     @method
-    async def set(self, name: str, change: CheckChange, **options: Unpack[Options]) -> Pending[M]:
-        """Change a check. Fields that are None stay unchanged."""
-        return await self._change(api.CHANGE_CHECK(name, body=change), options)
+    async def set(self, name: str, properties: Properties, **options: Unpack[Options]) -> Pending[M]:
+        """Set properties of a check. None restores a default. If one value is invalid, nothing is changed."""
+        return await self._change(api.CHANGE_CHECK(name, body=PropertyChange(properties={**properties})), options)
 
     @method
     async def delete(self, name: str, **options: Unpack[Options]) -> Pending[M]:

@@ -50,27 +50,30 @@ class WholeCluster(Subject[M]):
         text: str,
         *,
         secrets: Mapping[str, Mapping[str, Sequence[str] | str]] | None = None,
+        prune: bool = False,
         ignore_agent: bool = False,
         **options: Unpack[Options],
     ) -> Pending[M]:
         """Apply a configuration file atomically. `text` is its YAML. `response.objects` lists what changes.
 
-        `secrets` has values by object and name, such as `{"cache/server": {"password": "…"}}`. Raise Refused with all
-        errors of the file.
+        `secrets` has values by object and name, such as `{"cache/server": {"password": "…"}}`. With `prune`, objects
+        and settings that the file omits are deleted or reset. Raise Refused with all errors of the file.
         """
         lines = {
             holder: {name: (one,) if isinstance(one, str) else tuple(one) for name, one in values.items()}
             for holder, values in (secrets or {}).items()
         }
         return await self._change(
-            api.APPLY_CONFIGURATION(body=ConfigurationRequest(text=text, secrets=lines), ignore_agent=ignore_agent),
+            api.APPLY_CONFIGURATION(
+                body=ConfigurationRequest(text=text, secrets=lines, prune=prune), ignore_agent=ignore_agent
+            ),
             options,
         )
 
     @method
-    async def diff(self, text: str) -> ConfigurationDifference:
+    async def diff(self, text: str, *, prune: bool = False) -> ConfigurationDifference:
         """Compare the cluster with a configuration file. `text` is its YAML. `objects` is empty if both are equal."""
-        return await self._connection.send(api.COMPARE_CONFIGURATION(body=ConfigurationRequest(text=text)))
+        return await self._connection.send(api.COMPARE_CONFIGURATION(body=ConfigurationRequest(text=text, prune=prune)))
 
     @method
     async def batch(

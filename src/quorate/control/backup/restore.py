@@ -9,27 +9,21 @@ from __future__ import annotations
 import contextlib
 from typing import Final, Literal
 
-from quorate.control.backup.restore_checks import (
-    unloaded_type_warnings,
-    validate_backup_objects,
-    validate_with_custom_types,
-)
-from quorate.control.backup.restore_contents import BackupContents, read_contents, translate_node_numbers
-from quorate.control.backup.restore_nodes import lost_label_problems, unrestored_setting_warnings
+from quorate.control.backup.restore_checks import BackupTypes, step_problems
+from quorate.control.backup.restore_contents import BackupContents, read_contents
+from quorate.control.backup.restore_mapping import correct, map_to_cluster
 from quorate.control.backup.restore_plan import (
     RestoreBatchResult,
-    RestoreChangeSet,
-    build_restore_batch,
-    cluster_setting_problems,
-    find_differences,
-    groups_left_offline,
+    Restorer,
+    as_if_stopped,
+    changed_groups,
+    differing_specs,
     groups_to_stop,
-    resource_deletion_problems,
-    select_restore_batch,
 )
 from quorate.control.backup.secrets import restore_secrets
 from quorate.control.cluster.properties import cluster_record
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, with_audit_record
+from quorate.control.execution.clone_rules import clone_problems
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import (
     ChangeOutcomeUnknown,
@@ -37,26 +31,27 @@ from quorate.control.execution.executor import (
     allow_corrupt_overwrite,
     commit_command,
     execute,
-    execute_with_snapshot,
     new_change_context,
     store_read_error,
 )
 from quorate.control.execution.lookup import guard_desired_state
-from quorate.control.execution.resource_types import TypeCatalogue
+from quorate.control.execution.read_context import freeze_context
 from quorate.control.execution.wait import until_group_offline as until_offline
 from quorate.control.execution.wait import wait_for
 from quorate.control.groups.group import stop_group
 from quorate.control.groups.writes import change_group_intent
+from quorate.control.planner import plan
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.checkpoint import Checkpoint, CheckpointState
 from quorate.model.backup.restore import RestoreItem, RestoreRequest, RestoreResult
-from quorate.model.base import CorruptData, encode, replace
+from quorate.model.base import CorruptData, Value, encode, replace
 from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE
+from quorate.model.kinds import RESOURCE, RESOURCE_TYPE
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
-from quorate.model.records import Put, StoreSnapshot, unchanged_guard
+from quorate.model.records import Put, unchanged_guard
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, should_group_be_online
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreUnavailable
@@ -79,7 +74,7 @@ async def restore(
     """
     cluster = cluster_record(context.view).record
     # Read the archive in a thread: it can be large, and a blocked daemon would count as hung.
-    backup, wanted, problems = await in_thread(_read, request.archive, context.types)
+    backup, wanted, problems = await in_thread(_read, request.archive)
     same = cluster.id == backup.manifest.cluster_id
     if backup.manifest.functional_level > cluster.functional_level:
         level, current = backup.manifest.functional_level, cluster.functional_level
@@ -87,51 +82,48 @@ async def restore(
     elif backup.manifest.functional_level < MIN_COMPATIBLE_RELEASE:
         older = backup.manifest.functional_level
         problems.append(error("backup_older", where="archive", level=older, lowest=MIN_COMPATIBLE_RELEASE))
-    translate_node_numbers(context.view, wanted, backup, request.map_nodes, problems)
-    own_keys = context.secret_keys
-    problems += await in_thread(lambda: restore_secrets(context.view, wanted, own_keys, keys, preview=request.preview))
-    problems += cluster_setting_problems(context.view, wanted)
-    problems += unrestored_setting_warnings(context.view, wanted, same_cluster=same)
-    problems += _checkpoint_warnings(context.view, wanted, same_cluster=same)
+    view = freeze_context(context).view
+    problems += await in_thread(lambda: map_to_cluster(view, wanted, request.map_nodes, same_cluster=same))
+    problems += await in_thread(
+        lambda: correct(view, wanted, request, BackupTypes(wanted, context.types, loads_code=False))
+    )
+    problems += await in_thread(
+        lambda: restore_secrets(view, wanted, context.secret_keys, keys, preview=request.preview)
+    )
+    problems += _checkpoint_warnings(view, wanted, same_cluster=same)
     problems += [] if request.confirmed or request.force else _other_nodes_up_problems(context)
-    if request.preview:
-        problems += unloaded_type_warnings(wanted, context.types)
-    elif not has_errors(problems):
-        problems += await in_thread(validate_with_custom_types, wanted, context.types)
-
-    def current_differences(view: ClusterView) -> list[RestoreChangeSet]:
-        return find_differences(view, wanted, same_cluster=same, restore_group_states=request.restore_group_states)
-
-    found = current_differences(context.view)
-    busy = groups_to_stop(context.view, found)
-    problems += _running_group_problems(busy, force=request.force) + resource_deletion_problems(context.view, found)
-    problems += lost_label_problems(context.view, wanted, frozenset(group.id for group in busy))
+    checking = new_change_context(context, author, reason, preview=True)
+    types, specs, faults = await in_thread(_check, view, wanted, checking)
+    if not request.preview and not has_errors((*problems, *faults)):
+        types, specs, faults = await in_thread(_check, view, wanted, replace(checking, preview=False))
+    restorer, busy = Restorer(wanted, request.restore_group_states), groups_to_stop(view, specs)
+    problems += faults + _running_group_problems(busy, force=request.force)
     manifest = backup.manifest
     response = RestoreResult(
         cluster=manifest.cluster_name, revision=manifest.revision, at=manifest.at, preview=request.preview
     )
     if request.preview:
+        unloaded = sorted({*types.unloaded, *(spec.name for spec in wanted.of(RESOURCE_TYPE))})
+        problems += [warning("type_not_loaded", type=name) for name in unloaded]
         # A preview changes nothing, so problems that need --yes or --force are only warnings.
         problems = [replace(one, severity=Severity.WARNING) if one.override else one for one in problems]
-        return replace(response, items=tuple(item for unit in found for item in unit.items), problems=tuple(problems))
+        return replace(response, items=await in_thread(restorer.items, view, specs), problems=tuple(problems))
     if has_errors(problems):
         raise Refused(dict.fromkeys(problems))
     detail = f"backup of {manifest.cluster_name} at revision {manifest.revision}, {manifest.at}"
 
-    def command(
-        view: ClusterView, snapshot: StoreSnapshot, change_context: ChangeContext
-    ) -> Transaction[RestoreBatchResult]:
-        left = current_differences(view)
-        busy_now = groups_to_stop(view, left)
-        prevented = _running_group_problems(busy_now, force=False) + resource_deletion_problems(view, left)
-        prevented += lost_label_problems(view, wanted, frozenset())
-        if prevented:
+    def command(view: ClusterView, change_context: ChangeContext) -> Transaction[RestoreBatchResult]:
+        change_context = replace(change_context, types=types)
+        left = differing_specs(view, wanted, change_context)
+        if prevented := _running_group_problems(groups_to_stop(view, left), force=False):
             raise Refused(prevented)
-        return (
-            build_restore_batch(left, snapshot, change_context, cluster, detail)
-            if left
-            else Transaction((), (), RestoreBatchResult())
-        )
+        change = restorer.next_batch(view, left, change_context)
+        listed = ", ".join(f"{item.action} {item.kind} {item.name}" for item in change.result.items[:50])
+        audited = with_audit_record(
+            change, change_context, verb="restore", kind="cluster", object_id=cluster.id, object_name=cluster.name,
+            detail=f"{detail}: {listed}",
+        )  # fmt: skip
+        return audited if change.writes else change
 
     items: tuple[RestoreItem, ...] = ()
     previous = [(group, context.view.intent(group.id)) for group in busy]
@@ -139,10 +131,9 @@ async def restore(
         await _take_offline(context, previous, author, reason or "restore of a backup")
         await _restore_checkpoint_files(context, wanted, same_cluster=same)
         for parts in range(MAX_RESTORE_BATCHES):
-            names = tuple(key for unit in select_restore_batch(current_differences(context.view)) for key in unit.names)
-            done = await execute_with_snapshot(context, names, command, new_change_context(context, author, reason))
+            done = await execute(context, command, new_change_context(context, author, reason))
             if not done.items:
-                offline = groups_left_offline(context.view, found)
+                offline = _groups_left_offline(context.view, changed_groups(view, specs))
                 problems += _offline_warnings(offline)
                 names_offline = tuple(group.name for group in offline)
                 return replace(response, left_offline=names_offline, items=items, parts=parts, problems=tuple(problems))
@@ -154,14 +145,38 @@ async def restore(
         raise
 
 
-def _read(data: bytes, types: TypeCatalogue) -> tuple[Backup, BackupContents, list[Problem]]:
+def _read(data: bytes) -> tuple[Backup, BackupContents, list[Problem]]:
     try:
         backup = read_archive(data, "archive")
     except CorruptData as damaged:
         raise Refused([error("backup_damaged", where="archive", problem=damaged)]) from damaged
     problems: list[Problem] = []
     wanted = read_contents(backup, problems)
-    return backup, wanted, problems + validate_backup_objects(backup, wanted, types)
+    if any(one.code == "backup_too_large" for one in problems):
+        raise Refused(problems)
+    return backup, wanted, problems
+
+
+def _check(
+    view: ClusterView, wanted: BackupContents, change_context: ChangeContext
+) -> tuple[BackupTypes, dict[str, Value | None], list[Problem]]:
+    """Plan the whole restore at once. Return the backup's types, the records that differ, and the problems."""
+    types = BackupTypes(wanted, change_context.types, loads_code=not change_context.preview)
+    change_context = replace(change_context, types=types)
+    specs = differing_specs(view, wanted, change_context)
+    stopped = as_if_stopped(view, groups_to_stop(view, specs))
+    steps = plan(stopped, specs, change_context, restores=True)
+    problems = step_problems(wanted, steps)
+    if not has_errors(problems):
+        problems += clone_problems(stopped, [one for step in steps for one in step.writes], types)
+    if change_context.preview:
+        problems = [one for one in problems if one.code not in {"type_not_here", "type_code_not_run"}]
+    return types, specs, problems
+
+
+def _groups_left_offline(view: ClusterView, changed: set[str]) -> list[GroupSpec]:
+    offline = (own for own in changed & view.stored_groups.keys() if not view.intent(own).persistent_state)
+    return sorted((view.groups[own].record for own in offline), key=lambda spec: spec.name.casefold())
 
 
 def _other_nodes_up_problems(context: Context) -> list[Problem]:
@@ -233,7 +248,7 @@ def _checkpoint_warnings(view: ClusterView, wanted: BackupContents, *, same_clus
     found = []
     for spec, point in _checkpoints_to_restore(view, wanted):
         if point.secret and not same_cluster and (spec.id, point.id) in wanted.saved:
-            name = wanted.full_name(spec)
+            name = wanted.name(spec)
             found.append(warning("checkpoint_sealed", where=name, path=point.path, resource=name))
     return found
 
@@ -256,7 +271,7 @@ async def _restore_checkpoint_files(context: Context, wanted: BackupContents, *,
 
 def _checkpoints_to_restore(view: ClusterView, wanted: BackupContents) -> list[tuple[ResourceSpec, Checkpoint]]:
     found = []
-    for spec in wanted.resources.values():
+    for spec in wanted.of(RESOURCE):
         known = view.resources.get(spec.id)
         if known is None or known.record != spec:
             found += [(spec, point) for point in spec.checkpoints]

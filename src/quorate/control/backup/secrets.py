@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from quorate.control.backup.restore_contents import BackupContents
 from quorate.control.execution.secret_values import (
     H,
+    SecretHolder,
     command_to_set_secret,
     describe_secret,
     is_same_secret,
@@ -17,11 +18,13 @@ from quorate.control.execution.secret_values import (
     secret_associated_data,
     without_secret_values,
 )
+from quorate.control.planner import with_specs
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import base
 from quorate.model import keys as store_keys
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.kinds import GROUP, RESOURCE, key_of, kind_of_key
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Problem, error, warning
 from quorate.model.records import KeyValue
@@ -49,12 +52,8 @@ def _saved_value(item: KeyValue, cluster_keys: SecretKeys, backup_keys: SecretKe
     if b'"secrets"' not in item.value:
         return item.value
     try:
-        if item.key.startswith(store_keys.SPEC_FENCE_DEVICE):
-            return encode(_saved(decode(item.value, FenceDevice, item.key), cluster_keys, backup_keys, missing))
-        if item.key.startswith(store_keys.SPEC_ALERT_RECEIVER):
-            return encode(_saved(decode(item.value, AlertReceiver, item.key), cluster_keys, backup_keys, missing))
-        if item.key.startswith(store_keys.SPEC_RESOURCE):
-            return encode(_saved(decode(item.value, ResourceSpec, item.key), cluster_keys, backup_keys, missing))
+        if (kind := kind_of_key(item.key)) is not None and issubclass(kind.spec, SecretHolder):
+            return encode(_saved(decode(item.value, kind.spec, item.key), cluster_keys, backup_keys, missing))
     except CorruptData:
         pass  # corrupt records are backed up too; validation reports them before a restore
     return item.value
@@ -88,34 +87,26 @@ def restore_secrets(
     secret values are never compared, so that a crafted backup cannot be used to guess them.
     """
     problems: list[Problem] = []
-    after = wanted.as_view()
-    for key, device in wanted.fences.items():
-        fence = view.fence_devices.get(key.removeprefix(store_keys.SPEC_FENCE_DEVICE))
-        current = fence.record.secrets if fence is not None and _is_same_device(fence.record, device) else {}
-        wanted.fences[key] = _restore_secret_values(
-            after, device, current, cluster_keys, backup_keys, problems, preview=preview
-        )
-    for key, receiver in wanted.receivers.items():
-        known = view.alert_receivers.get(key.removeprefix(store_keys.SPEC_ALERT_RECEIVER))
-        current = known.record.secrets if known is not None and _is_same_receiver(known.record, receiver) else {}
-        wanted.receivers[key] = _restore_secret_values(
-            after, receiver, current, cluster_keys, backup_keys, problems, preview=preview
-        )
-    for own_id, spec in wanted.resources.items():
-        resource = view.resources.get(own_id)
-        current = resource.record.secrets if resource is not None else {}
-        wanted.resources[own_id] = _restore_secret_values(
-            after, spec, current, cluster_keys, backup_keys, problems, preview=preview
-        )
+    after = with_specs(ClusterView(), {key_of(spec): spec for spec in (*wanted.of(GROUP), *wanted.of(RESOURCE))})
+    for key, holder in wanted.specs.items():
+        if isinstance(holder, SecretHolder):
+            now = view.spec(key)
+            current = now.secrets if isinstance(now, SecretHolder) and _destination(now) == _destination(holder) else {}
+            wanted.specs[key] = _restore_secret_values(
+                after, holder, current, cluster_keys, backup_keys, problems, preview=preview
+            )
     return list(dict.fromkeys(problems))
 
 
-def _is_same_device(current: FenceDevice, wanted: FenceDevice) -> bool:
-    return (current.agent, current.parameters) == (wanted.agent, wanted.parameters)
-
-
-def _is_same_receiver(current: AlertReceiver, wanted: AlertReceiver) -> bool:
-    return (current.mode, current.target, current.server) == (wanted.mode, wanted.target, wanted.server)
+def _destination(holder: SecretHolder) -> tuple[object, ...]:
+    """Return the settings that decide where an object sends its secrets."""
+    match holder:
+        case FenceDevice():
+            return holder.agent, holder.parameters
+        case AlertReceiver():
+            return holder.mode, holder.target, holder.server
+        case ResourceSpec():
+            return ()
 
 
 def _restore_secret_values(

@@ -6,13 +6,14 @@ cluster never bases decisions on it.
 
 from __future__ import annotations
 
-from quorate.control.execution.specs import spec_class_of, spec_to_dict
+from quorate.control.execution.specs import spec_to_dict
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.backup.archive import Backup
 from quorate.model.base import CorruptData, Value, decode
 from quorate.model.cluster.membership import MemberState
 from quorate.model.history.changes import JsonObject
+from quorate.model.kinds import kind_of_key
 from quorate.model.records import KeyValue, StorePosition
 from quorate.schema.objects import DesiredState
 
@@ -69,10 +70,9 @@ def summarize_snapshot(snapshot: Backup, age_s: float) -> SnapshotView:
     coordinator = view.authority.coordinator
     specifications, unreadable = dict[str, JsonObject](), dict(view.corrupt) | dict(view.authority.corrupt)
     for entry in snapshot.entries:
-        found = spec_class_of(entry.key)
-        if found is not None:
+        if (kind := kind_of_key(entry.key)) is not None:
             try:
-                specifications[entry.key] = spec_to_dict(decode(entry.value, found[1], entry.key))
+                specifications[entry.key] = spec_to_dict(decode(entry.value, kind.spec, entry.key))
             except CorruptData as damaged:
                 unreadable[entry.key] = str(damaged)
     return SnapshotView(

@@ -8,10 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import takewhile
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error
 from quorate.control.execution.read_context import ReadContext
+from quorate.control.planner import change_objects
+from quorate.control.rules.nodes import validate_parent_domain
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import (
     FaultDomainsByName,
@@ -21,12 +23,12 @@ from quorate.core.view.fault_domains import (
     node_domain_names,
 )
 from quorate.core.view.reasons import node_name
-from quorate.model import keys
+from quorate.core.view.references import Target
 from quorate.model.base import replace
 from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS, FaultDomain, FaultDomainTree
 from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.kinds import key_of
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, warning
-from quorate.model.records import unchanged_guard
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, FaultDomainView, NewFaultDomain
 
 FaultDomainByNode = Mapping[int, str]
@@ -105,9 +107,8 @@ def change_fault_domain(
         node: changed.name if place.casefold() == old else place for node, place in _innermost_domains(view).items()
     }
     verb = "rename" if changed.name != previous.name else "set"
-    return _build_transaction(
-        view, domains, _persistent_domains(view, domains, changed.name), places, change_context, verb, changed.name
-    )
+    kept = _persistent_domains(view, domains, changed.name)
+    return _build_transaction(view, domains, kept, places, change_context, verb, changed.name, previous.name)
 
 
 def delete_fault_domain(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -172,16 +173,6 @@ def _import_warnings(view: ClusterView, domains: FaultDomainsByName, places: Fau
         yield warning("nodes_leave_fault_domains", where="domains", nodes=", ".join(left))
 
 
-def restore_fault_domains(
-    view: ClusterView, wanted: FaultDomainTree, change_context: ChangeContext
-) -> Transaction[ChangeResult]:
-    """Revert the fault domain tree to `wanted`. Each node stays in the domain that directly contains it."""
-    domains = {**fault_domains(view), **wanted.domains}
-    return _build_transaction(
-        view, domains, wanted.domains, _innermost_domains(view), change_context, "set", "fault domains"
-    )
-
-
 def _innermost_domains(view: ClusterView) -> dict[int, str]:
     return {node: next(reversed(node_domain_names(known.record)), "") for node, known in sorted(view.nodes.items())}
 
@@ -200,22 +191,13 @@ def _build_transaction(
     change_context: ChangeContext,
     verb: str,
     name: str,
+    previous_name: str = "",
 ) -> Transaction[ChangeResult]:
-    done = ChangeResult(id=name, name=name)
-    tree = FaultDomainTree(domains=dict(sorted(kept.items())))
-    writes = [put(keys.SPEC_FAULT_DOMAINS, tree)] if tree != configured_domains(view) else []
-    for node, place in places.items():
-        known = view.nodes[node].record
-        placed = with_fault_domains(known, domain_path(domains, place))
-        if placed != known:
-            writes.append(put(f"{keys.SPEC_NODE}{node}", placed))
-    if not writes:
-        return no_change(replace(done, changed=False))
-    guards = (
-        unchanged_guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains),
-        *(unchanged_guard(f"{keys.SPEC_NODE}{node}", known) for node, known in sorted(view.nodes.items())),
-    )
-    return with_audit(Transaction(guards, tuple(writes), done), change_context, verb, "fault domain")
+    nodes = (with_fault_domains(view.nodes[node].record, domain_path(domains, place)) for node, place in places.items())
+    wanted = {key_of(spec): spec for spec in (FaultDomainTree(domains=dict(sorted(kept.items()))), *nodes)}
+    renamed: dict[Target, str] = {("fault_domain", True, previous_name.casefold()): name} if previous_name else {}
+    change = change_objects(view, wanted, change_context, ChangeResult(id=name, name=name), renamed=renamed)
+    return with_audit(change, change_context, verb, "fault domain") if change.writes else change
 
 
 def with_fault_domains(node: NodeSpec, path: Iterable[FaultDomain]) -> NodeSpec:
@@ -237,25 +219,3 @@ def _name_problems(domains: FaultDomainsByName, one: FaultDomain, where: str = "
     if one.name.casefold() in domains:
         problems.append(name_in_use_error("fault domain", one.name, where))
     return problems
-
-
-def validate_parent_domain(domains: FaultDomainsByName, one: FaultDomain, where: str = "parent") -> list[Problem]:
-    """Return a problem if a fault domain's parent is missing, unknown or of the wrong kind, else an empty list."""
-    if not one.parent:
-        return [error("chassis_without_rack", where=where, name=one.name)] if one.kind == "chassis" else []
-    parent = domains.get(one.parent.casefold())
-    if parent is None:
-        others = [each.name for each in domains.values() if each is not one]
-        return [unknown_name_error("fault domain", one.parent, others, where)]
-    if FAULT_DOMAIN_KINDS.index(one.kind) == FAULT_DOMAIN_KINDS.index(parent.kind) + 1:
-        return []
-    return [
-        error(
-            "fault_domain_parent",
-            where=where,
-            name=one.name,
-            kind=one.kind,
-            parent=parent.name,
-            parent_kind=parent.kind,
-        )
-    ]

@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 from quorate.control.cluster.core_group import change_cluster_address, update_dns_names
-from quorate.control.cluster.heartbeat_settings import (
-    failover_time_warnings,
-    timing_problems,
-    with_previous_timing_profile,
-)
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.combine import TransactionBuilder
-from quorate.control.execution.names import name_problems
-from quorate.control.groups.placement_warnings import cluster_placement_warnings, time_zone_problems
+from quorate.control.planner import change_object, describe_properties, with_properties
+from quorate.control.rules.heartbeat_settings import (
+    with_previous_timing_profile,
+)
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.housekeeping.backup_schedule import backup_schedule_problems
 from quorate.core.membership.expulsion_limit import node_down_rate_limit
 from quorate.core.membership.versions import functional_level, reported_software
 from quorate.core.view.cluster_view import ClusterView
@@ -21,9 +17,9 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
-from quorate.model.common_properties import CLUSTER_SCHEMA, parse_common_properties, to_record_fields
+from quorate.model.common_properties import CLUSTER_SCHEMA, parse_common_properties
 from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY
-from quorate.model.problems import Problem, Refused, deprecation_warnings, error, has_errors, warning
+from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import unchanged_guard
 from quorate.schema.changes import PropertyChange, RenameRequest
 
@@ -39,32 +35,23 @@ def change_cluster(
     view: ClusterView, request: PropertyChange, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Set cluster properties, after validating that the new values are consistent."""
-    known = cluster_record(view)
-    values, problems = parse_common_properties(CLUSTER_SCHEMA, request.properties, "properties")
-    if has_errors(problems):
-        raise Refused(problems)
-    address = values.pop(CLUSTER_ADDRESS_PROPERTY.name, None)
-    changed = with_previous_timing_profile(
-        known.record, replace(known.record, **to_record_fields(CLUSTER_SCHEMA, values))
+    spec, problems = cluster_record(view).record, list[Problem]()
+    changed = with_previous_timing_profile(spec, with_properties(spec, request.properties, problems))
+    combined, own = (
+        TransactionBuilder(view),
+        change_object(view, spec, changed, change_context, "set", problems=problems),
     )
-    problems = timing_problems(changed) + backup_schedule_problems(changed) + time_zone_problems(changed)
-    if problems:
-        raise Refused(problems)
-    combined, warnings, operation = TransactionBuilder(view), cluster_placement_warnings(view, changed), ""
-    deprecated = deprecation_warnings("cluster", request.properties)
-    warnings += failover_time_warnings(view, changed) + deprecated
-    if changed != known.record:
-        combined.add(write_cluster_spec(known, changed, change_context, "set"))
+    combined.add(own)
+    done = own.result
+    address = parse_common_properties(CLUSTER_SCHEMA, request.properties, "")[0].get(CLUSTER_ADDRESS_PROPERTY.name)
     if address is not None:
         made = change_cluster_address(combined.view, str(address), change_context)
         combined.add(made)
-        values[CLUSTER_ADDRESS_PROPERTY.name], operation = address, made.result.operation
-        warnings += made.result.warnings
-    done = ChangeResult(id=known.record.id, name=known.record.name, operation=operation, warnings=warnings)
+        done = replace(done, operation=made.result.operation, warnings=done.warnings + made.result.warnings)
     if not combined.writes:
-        return no_change(replace(done, changed=False, warnings=deprecated))
-    detail = ", ".join(f"{n}={v}" for n, v in sorted(values.items()))
-    return with_audit(combined.build(done), change_context, "set", "cluster", detail)
+        return no_change(done)
+    detail = describe_properties(spec, request.properties)
+    return with_audit(combined.build(replace(done, changed=True)), change_context, "set", "cluster", detail)
 
 
 def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -88,16 +75,14 @@ def rename_cluster(
 ) -> Transaction[ChangeResult]:
     """Rename the cluster. Its DNS names are updated within a few seconds."""
     known = cluster_record(view)
-    problems = name_problems(request.name, "name")
-    if problems:
-        raise Refused(problems)
-    if request.name == known.record.name:
-        return no_change(ChangeResult(id=known.record.id, name=request.name, changed=False))
+    renamed = change_object(view, known.record, replace(known.record, name=request.name), change_context, "rename")
+    if not renamed.writes:
+        return renamed
     published = update_dns_names(view, known.record.name, request.name, change_context)
     names = published.result.name
     later = (warning("name_being_published", where="name", names=names),) if names else ()
     combined = TransactionBuilder(view)
-    combined.add(write_cluster_spec(known, replace(known.record, name=request.name), change_context, "rename"))
+    combined.add(renamed)
     combined.add(published)
     done = ChangeResult(id=known.record.id, name=request.name, warnings=later)
     return with_audit(combined.build(done), change_context, "rename", "cluster", f"it was {known.record.name}")

@@ -5,46 +5,44 @@ All changes are made atomically, in one transaction. Objects that already match 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+import re
+import shlex
+from collections.abc import Callable, Iterator, Sequence
 from itertools import chain
-from typing import Final
+from typing import Final, TypeVar
 
-from quorate.control.cluster import networks
 from quorate.control.cluster import properties as cluster
-from quorate.control.configuration.commands import ApplyCommandRunner, ApplyConfigInput
-from quorate.control.configuration.deletions import prune_unlisted_objects
 from quorate.control.configuration.export import desired_state
-from quorate.control.configuration.groups import (
-    apply_alert_receivers,
-    apply_checks,
-    apply_fence_devices,
-    apply_group_dependencies,
-    apply_group_sets,
-    apply_group_states,
-    apply_groups,
-)
-from quorate.control.configuration.resources import apply_resources
+from quorate.control.configuration.wanted import ApplyConfigInput, WantedRecords, path_to_name, with_defaults
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
+from quorate.control.execution.clone_rules import clone_problems
 from quorate.control.execution.combine import TransactionBuilder
-from quorate.control.execution.names import ambiguous_name_error, name_in_use_error
+from quorate.control.execution.names import ambiguous_name_error
 from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.specs import cached_spec, cached_spec_dict, diff_object, spec_class_of
+from quorate.control.execution.secret_values import SecretHolder, missing_secret_warnings
+from quorate.control.execution.specs import cached_spec_dict, diff_object
+from quorate.control.groups.already_running import already_running_problems
+from quorate.control.groups.group import start_group, stop_group
 from quorate.control.groups.resource_definition import validate_type_properties
-from quorate.control.nodes import properties as node_properties
+from quorate.control.planner import Step, plan, to_transaction
 from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.references import followed_changes
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.history.changes import FieldChange, JsonObject, ObjectChange
+from quorate.model.kinds import CLUSTER, GROUP, KINDS_BY_NAME
 from quorate.model.old_names import current_property_name
-from quorate.model.problems import Problem, Refused, error
-from quorate.model.records import unchanged_guard
+from quorate.model.problems import Problem, Refused, Severity, error, has_errors
 from quorate.model.resources.names import full_name
+from quorate.model.resources.workload import ResourceSpec
 from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.changes import PropertyChange
 from quorate.schema.configuration import Configuration
 
+T = TypeVar("T")
 MAX_OBJECTS_IN_AUDIT_DETAIL: Final = 50
+IGNORE_AGENT_OPTION: Final = "--ignore-agent"
 
 
 def apply_configuration(
@@ -54,16 +52,15 @@ def apply_configuration(
 
     Raises Refused with the problems of all objects. Each problem's `where` is the path of the value in the file.
     """
-    commands = _run_commands(view, given, change_context)
-    if commands.problems:
-        raise Refused(dict.fromkeys(commands.problems))
-    spec, combined = cluster.cluster_record(view).record, commands.combined
-    found, warnings = _changed_objects(view, combined), tuple(dict.fromkeys(commands.warnings))
+    combined, warnings = _plan_file(view, given, change_context)
+    if has_errors(warnings):
+        raise Refused(one for one in warnings if one.severity is Severity.ERROR)
+    spec, found = cluster.cluster_record(view).record, _changed_objects(view, combined)
     done = ChangeResult(id=spec.id, name=spec.name, changed=bool(combined.writes), warnings=warnings, objects=found)
     if not combined.writes:
         return Transaction((), (), done)
     return with_audit_record(
-        _guarded(view, combined.build(done)),
+        replace(combined.build(done), result=done),  # the planner's warnings are about the final state already
         change_context,
         verb="apply",
         kind="configuration",
@@ -74,26 +71,12 @@ def apply_configuration(
     )
 
 
-def _guarded(view: ClusterView, change: Transaction[ChangeResult]) -> Transaction[ChangeResult]:
-    """Make the transaction fail if a record that it writes has changed since `view` was read."""
-    known = {each.key for each in change.guards}
-    found = {write.key for write in change.writes if spec_class_of(write.key) is not None} - known
-    return replace(
-        change, guards=(*change.guards, *(unchanged_guard(key, cached_spec(view, key)) for key in sorted(found)))
-    )
-
-
 def compare_configuration(
-    view: ClusterView, wanted: Configuration, change_context: ChangeContext
+    view: ClusterView, given: ApplyConfigInput, change_context: ChangeContext
 ) -> tuple[tuple[ObjectChange, ...], tuple[Problem, ...]]:
     """Dry-run a configuration file: return the changes it would make, and the problems that would prevent them."""
-    commands = _run_commands(view, ApplyConfigInput(wanted), replace(change_context, preview=True))
-    found = {one.key: one for one in _changed_objects(view, commands.combined)}
-    for key in commands.undeletable:
-        removed = diff_object(view, key, cached_spec_dict(view, key), None)
-        if removed is not None:
-            found[key] = _shorten_diff(removed, {})
-    return tuple(found.values()), tuple(dict.fromkeys(commands.problems))
+    combined, problems = _plan_file(view, given, replace(change_context, preview=True))
+    return _changed_objects(view, combined), tuple(one for one in problems if one.severity is Severity.ERROR)
 
 
 def validate_resource_properties(
@@ -115,45 +98,62 @@ def validate_resource_properties(
     return found
 
 
-def _run_commands(view: ClusterView, given: ApplyConfigInput, change_context: ChangeContext) -> ApplyCommandRunner:
-    """Build the changes that apply a configuration file. Creations precede deletions, to keep references valid."""
-    commands = ApplyCommandRunner(view, given, change_context)
-    _check_duplicate_names(commands)
-    _change_settings(commands)
-    apply_checks(commands)
-    apply_groups(commands)
-    apply_resources(commands)
-    apply_group_sets(commands)
-    apply_group_dependencies(commands)
-    apply_fence_devices(commands)
-    apply_alert_receivers(commands)
-    prune_unlisted_objects(commands)
-    apply_group_states(commands)
-    _check_unlisted_secrets(commands)
-    return commands
+def _plan_file(
+    view: ClusterView, given: ApplyConfigInput, change_context: ChangeContext
+) -> tuple[TransactionBuilder, tuple[Problem, ...]]:
+    """Return the writes that apply a configuration file as far as it is valid, and all errors and warnings."""
+    combined, problems = (
+        TransactionBuilder(view.copy_with_writes(()), owns_view=True),
+        [*_unlisted_secret_problems(given)],
+    )
+
+    def run(
+        path: str, command: Callable[[ClusterView, T, ChangeContext], Transaction[ChangeResult]], request: T
+    ) -> None:
+        try:
+            combined.add(change := command(combined.view, request, change_context))
+            problems.extend(_with_file_path(path, one) for one in change.result.warnings)
+        except Refused as refused:
+            problems.extend(_with_file_path(path, one) for one in refused.problems)
+
+    # The cluster's address creates a group, which the file can list, too.
+    if settings := with_defaults(CLUSTER.properties if given.prune else (), given.wanted.cluster):
+        run("cluster", cluster.change_cluster, PropertyChange(properties=settings))
+    wanted = WantedRecords(combined.view, given, change_context)
+    followed = followed_changes(combined.view, wanted.specs)
+    steps = plan(combined.view, wanted.specs, change_context, problems=wanted.problems, followed=followed)
+    combined.add(to_transaction(steps, ChangeResult(id="", name="")))
+    problems += wanted.other_problems
+    for step in steps:
+        path = wanted.paths.get(step.key, "")
+        problems += [
+            _with_file_path(path, one) for one in (*step.problems, *_notices(combined.view, given, step, path))
+        ]
+    groups = {spec.name.casefold(): spec for spec in combined.view.specs(GROUP).values()}
+    for name, entry in given.wanted.groups.items():
+        if (spec := groups.get(name.casefold())) and entry.state not in {None, desired_state(combined.view, spec.id)}:
+            run(f"groups.{name}.state", start_group if entry.state == "online" else stop_group, spec.id)
+    problems += (
+        clone_problems(view, [*combined.writes.values()], change_context.types) if not has_errors(problems) else []
+    )
+    return combined, tuple(dict.fromkeys(problems))
 
 
-def _check_duplicate_names(commands: ApplyCommandRunner) -> None:
-    wanted = commands.given.wanted
-    sections: list[tuple[str, str, Iterable[str]]] = [
-        ("group", "groups", wanted.groups),
-        *(("resource", f"groups.{group}.resources", one.resources) for group, one in wanted.groups.items()),
-        ("check", "checks", wanted.checks),
-        ("group set", "group_sets", wanted.group_sets),
-        ("fence device", "fence_devices", wanted.fence_devices),
-        ("alert receiver", "alert_receivers", wanted.alert_receivers),
-    ]
-    for kind, section, names in sections:
-        seen = set[str]()
-        for name in names:
-            if name.casefold() in seen:
-                commands.problems.append(name_in_use_error(kind, name, f"{section}.{name}"))
-            seen.add(name.casefold())
+def _notices(view: ClusterView, given: ApplyConfigInput, step: Step, path: str) -> Iterator[Problem]:
+    """Warn of secrets without values, and refuse a new resource that already runs elsewhere."""
+    if isinstance(after := step.after, SecretHolder) and isinstance(step.before, SecretHolder | None):
+        yield from missing_secret_warnings(view, step.before, after)
+    if (
+        isinstance(after, ResourceSpec)
+        and after.group in view.groups
+        and (probe := given.running_on.get(path_to_name(path)))
+    ):
+        yield from already_running_problems(view, view.groups[after.group].record, after.possible_owners, probe)
 
 
-def _check_unlisted_secrets(commands: ApplyCommandRunner) -> None:
-    wanted = commands.given.wanted
-    for holder, secrets in commands.given.secrets.items():
+def _unlisted_secret_problems(given: ApplyConfigInput) -> Iterator[Problem]:
+    wanted = given.wanted
+    for holder, secrets in given.secrets.items():
         named = {
             full_name(group, name): entry.secrets
             for group, one in wanted.groups.items()
@@ -161,31 +161,17 @@ def _check_unlisted_secrets(commands: ApplyCommandRunner) -> None:
             if holder in {name, full_name(group, name)}
         }
         if len(named) > 1:
-            commands.problems.append(ambiguous_name_error(holder, named, ""))
+            yield ambiguous_name_error(holder, named, "")
         others = (wanted.fence_devices.get(holder), wanted.alert_receivers.get(holder))
         known = {*chain(*named.values()), *(name for one in others if one is not None for name in one.secrets)}
-        commands.problems += [
-            error("secret_not_in_file", secret=name, name=holder) for name in secrets if name not in known
-        ]
-
-
-def _change_settings(commands: ApplyCommandRunner) -> None:
-    wanted = commands.given.wanted
-    if wanted.cluster:
-        commands.run("cluster", cluster.change_cluster, PropertyChange(properties=wanted.cluster))
-    for name, settings in wanted.nodes.items():
-        if settings:
-            commands.run(f"nodes.{name}", node_properties.change_node, name, PropertyChange(properties=settings))
-    for name, settings in wanted.networks.items():
-        commands.run(f"networks.{name}", networks.change_network, name, PropertyChange(properties=settings))
+        yield from (error("secret_not_in_file", secret=name, name=holder) for name in secrets if name not in known)
 
 
 def _changed_objects(view: ClusterView, combined: TransactionBuilder) -> tuple[ObjectChange, ...]:
     found = list[ObjectChange]()
     for key in combined.writes:
         before, after = cached_spec_dict(view, key), cached_spec_dict(combined.view, key)
-        change = diff_object(combined.view, key, before, after) if spec_class_of(key) is not None else None
-        if change is not None:
+        if (change := diff_object(combined.view, key, before, after)) is not None:
             found.append(_shorten_diff(change, after or {}))
     for key in combined.writes:
         group = combined.view.groups.get(key.removeprefix(keys.INTENT_GROUP))
@@ -199,6 +185,28 @@ def _changed_objects(view: ClusterView, combined: TransactionBuilder) -> tuple[O
 def _shorten_diff(change: ObjectChange, after: JsonObject) -> ObjectChange:
     if change.action == "changed":
         return change
-    shown = after.keys() - {"id", "name", "since_s"}
+    shown = after.keys() - {"id", "name", *KINDS_BY_NAME[change.kind].derived}
     shown |= {current_property_name(humanize_identifier(change.kind), name) for name in shown}
     return replace(change, fields=tuple(one for one in change.fields if one.field.partition(".")[0] in shown))
+
+
+def _with_file_path(path: str, problem: Problem) -> Problem:
+    where = problem.where.removeprefix("common.")
+    if ".resources." not in path:
+        where = where.removeprefix("properties.")
+    if where in {"group", "resource", "set", "name"}:
+        where = ""
+    override = problem.override if problem.override == IGNORE_AGENT_OPTION else None
+    if problem.code in {"property_required", "one_property_required"}:
+        problem = _for_file(problem, path_to_name(path))
+    return replace(problem, where=f"{path}.{where}" if where else path, override=override)
+
+
+def _for_file(missing: Problem, resource: str) -> Problem:
+    option, name = "--secret-file ", missing.where.rpartition(".")[2]
+    for_apply, ways = f"{option}{shlex.quote(resource)}/", missing.remedy.removeprefix("give ")
+    if secret := re.search(rf"{option}(\S+)=FILE", ways):
+        remedy = f"list {secret[1]} under secrets in the file, and give {ways.replace(option, for_apply)}"
+    else:
+        remedy = "add to the properties in the file: " + ways.replace(f"{name}=", f"{name}: ")
+    return replace(missing, what=missing.what.replace(option, for_apply), remedy=remedy)

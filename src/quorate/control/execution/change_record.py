@@ -11,14 +11,14 @@ from collections.abc import Iterable
 from typing import Final, TypeVar
 
 from quorate.control.execution.change import Transaction, put
-from quorate.control.execution.specs import cached_spec, diff_object, spec_class_of, spec_to_dict
+from quorate.control.execution.specs import cached_spec_dict, diff_object, spec_to_dict
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.fault_domains import configured_domains
 from quorate.model import keys
 from quorate.model.base import Value, decode, replace
 from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
 from quorate.model.history.changes import FieldChange, KeyEdit, pack_edits
+from quorate.model.kinds import kind_of_key
 from quorate.model.records import Guard, KeyAbsent, Put, Write, unchanged_guard
 from quorate.model.resources.properties import format_property_value
 
@@ -40,21 +40,15 @@ def with_undo_record(view: ClusterView, change: Transaction[A]) -> Transaction[A
     guarded = {each.key for each in change.guards}
     edits, guards = list[KeyEdit](), list[Guard]()
     for write in change.writes:
-        found = spec_class_of(write.key)
-        if found is None:
+        if (kind := kind_of_key(write.key)) is None:
             continue
-        known = cached_spec(view, write.key)
-        before = spec_to_dict(known.record) if known is not None else None
-        if write.key == keys.SPEC_QUORUM:  # without a record, the default settings apply
-            before = spec_to_dict(view.quorum_spec)
-        elif write.key == keys.SPEC_FAULT_DOMAINS:
-            before = spec_to_dict(configured_domains(view))
-        after = spec_to_dict(decode(write.value, found[1], write.key)) if isinstance(write, Put) else None
+        before = cached_spec_dict(view, write.key)
+        after = spec_to_dict(decode(write.value, kind.spec, write.key)) if isinstance(write, Put) else None
         if before == after:
             continue
         edits.append(KeyEdit(key=write.key, before=before, after=after))
         if write.key not in guarded:
-            guards.append(unchanged_guard(write.key, known))
+            guards.append(unchanged_guard(write.key, view.known(write.key)))
     if not edits:
         return change
     writes = (

@@ -16,11 +16,12 @@ from quorate.control.execution.change_record import with_undo_record
 from quorate.control.execution.clone_rules import clone_problems
 from quorate.control.execution.context import Context
 from quorate.control.execution.resource_types import retry_with_types_loaded
-from quorate.control.execution.specs import cached_spec_dict, flatten_spec, spec_class_of, spec_name, spec_to_dict
+from quorate.control.execution.specs import cached_spec_dict, flatten_spec, spec_name, spec_to_dict
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, decode, replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
+from quorate.model.kinds import kind_of_key
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, warning
 from quorate.model.records import CommitResult, Guard, KeyAbsent, KeyUnchanged, Put, StoreSnapshot, unchanged_guard
 from quorate.model.security.secret_rule import secrets_in_text
@@ -40,10 +41,10 @@ def _with_plaintext_warnings(view: ClusterView, change: Transaction[A]) -> Trans
 
 
 def _warnings(view: ClusterView, write: Put) -> Iterator[Problem]:
-    kind = spec_class_of(write.key)
+    kind = kind_of_key(write.key)
     if kind is None or not (b"=" in write.value or b"@" in write.value):
         return
-    record = spec_to_dict(decode(write.value, kind[1], write.key))
+    record = spec_to_dict(decode(write.value, kind.spec, write.key))
     before, name = flatten_spec(write.key, cached_spec_dict(view, write.key)), spec_name(write.key, None, record)
     for field, value in flatten_spec(write.key, record).items():
         if value != before.get(field):

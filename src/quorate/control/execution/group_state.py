@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Container
-
 from quorate.core.failover.clones import instance_may_be_active
 from quorate.core.failover.initial_data import CREATING_DATA_MESSAGE, is_creating_initial_data
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.problems import Problem, error
-from quorate.model.resources.clones import instance_id, strip_instance_suffix
+from quorate.model.resources.clones import instance_id
 from quorate.model.resources.workload import (
     STOPPED_STATES,
     Assignment,
@@ -197,25 +193,3 @@ def is_in_desired_state(view: ClusterView, group: str) -> bool:
         if not should_be_online(resource, intent) and known.state not in STOPPED_STATES:
             return False
     return True
-
-
-def removed_label_problems(
-    view: ClusterView, node: NodeSpec, changed: NodeSpec, stopped: Container[str] = ()
-) -> list[Problem]:
-    """Return an error for each label that the change from `node` to `changed` removes, but a running group needs.
-
-    Groups whose ids are in `stopped` are ignored, because they stop before the change.
-    """
-    lost = {label.casefold() for label in node.labels} - {label.casefold() for label in changed.labels}
-    here = (one.record for one in view.assignments.values() if node.node in {one.record.owner, one.record.to})
-    running = (now.group for now in here if view.owner_is_up(now) and should_group_be_online(view.intent(now.group)))
-    return [
-        error("label_in_use", where="properties.labels", group=spec.name, node=node.name, label=label)
-        for spec in (
-            view.groups[group].record
-            for group in running
-            if group in view.groups and strip_instance_suffix(group) not in stopped
-        )
-        for label in spec.needs_labels
-        if label.casefold() in lost
-    ]

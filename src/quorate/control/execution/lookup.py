@@ -15,8 +15,10 @@ from quorate.core.network.network_state import NetworkInterface, network_statuse
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
+from quorate.model.base import Value
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.topology import NetworkSpec
+from quorate.model.kinds import Kind, name_of
 from quorate.model.monitoring.incident import Incident, incident_sort_key
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, quote_name
 from quorate.model.records import Guard, unchanged_guard
@@ -24,6 +26,7 @@ from quorate.model.resources.clones import INSTANCE_SEPARATOR, instance_id, stri
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 
 T = TypeVar("T")
+S = TypeVar("S", bound=Value)
 
 
 def find_or_refuse(find: Callable[[ClusterView, str, list[Problem]], T | None], view: ClusterView, name: str) -> T:
@@ -32,6 +35,14 @@ def find_or_refuse(find: Callable[[ClusterView, str, list[Problem]], T | None], 
     found = find(view, name, problems)
     if found is None:
         raise Refused(problems)
+    return found
+
+
+def find_object(view: ClusterView, kind: Kind[S], name: str) -> S:
+    """Return the object of this kind that has this name. Raises Refused if there is none."""
+    specs = view.specs(kind).values()
+    if (found := next((spec for spec in specs if name_of(spec).casefold() == name.casefold()), None)) is None:
+        raise Refused([unknown_name_error(kind.noun, name, map(name_of, specs), kind.name)])
     return found
 
 

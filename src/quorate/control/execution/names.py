@@ -9,11 +9,8 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.control.execution.change import delete
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.model import keys
 from quorate.model.problems import MAX_DISPLAYED_NAME_LENGTH, Problem, error, quote_name, suggest_name
-from quorate.model.records import Guard, Put, Write, unchanged_guard
 from quorate.model.resources.agents import unsupported_agent_reason
 from quorate.model.resources.units import unit_name_of_type
 from quorate.model.text.formatting import humanize_identifier
@@ -37,7 +34,7 @@ def name_problems(name: str, where: str, *, host: bool = False) -> list[Problem]
 def unknown_name_error(kind: str, name: str, known: Iterable[str], where: str) -> Problem:
     """Build the error for an object name that does not exist. It suggests the closest existing name."""
     names = sorted(known)
-    similar, shown = suggest_name(name, names), _first_of(names)
+    similar, shown = suggest_name(name, names), first_names(names)
     return error(
         "name_unknown", where=where, similar=similar, kind=humanize_identifier(kind), name=quote_name(name), known=shown
     )
@@ -45,10 +42,11 @@ def unknown_name_error(kind: str, name: str, known: Iterable[str], where: str) -
 
 def ambiguous_name_error(name: str, candidates: Iterable[str], where: str) -> Problem:
     """Build the error for a resource name that exists in several groups."""
-    return error("name_ambiguous", where=where, name=quote_name(name), candidates=_first_of(sorted(candidates)))
+    return error("name_ambiguous", where=where, name=quote_name(name), candidates=first_names(sorted(candidates)))
 
 
-def _first_of(names: list[str]) -> str:
+def first_names(names: list[str]) -> str:
+    """List the first ten names, and count the rest."""
     return (", ".join(names[:10]) or "none") + (f" and {len(names) - 10} more" if len(names) > 10 else "")
 
 
@@ -84,14 +82,3 @@ def unusable_type_error(types: TypeCatalogue, name: str, where: str) -> Problem:
 def name_in_use_error(kind: str, name: str, where: str) -> Problem:
     """Build the error for a name that another object already uses."""
     return error("name_in_use", where=where, kind=humanize_identifier(kind), name=quote_name(name))
-
-
-def update_name_index(
-    kind: str, object_id: str, previous: str, wanted: str
-) -> tuple[tuple[Guard, ...], tuple[Write, ...]]:
-    """Return the guards and writes that update the unique-name index when an object is renamed.
-
-    Both are empty if the names differ only in case.
-    """
-    old, new = keys.name_index_key(kind, previous), keys.name_index_key(kind, wanted)
-    return ((unchanged_guard(new, None),), (Put(new, object_id.encode()), delete(old))) if old != new else ((), ())

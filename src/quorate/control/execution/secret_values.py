@@ -6,14 +6,12 @@ import shlex
 from collections.abc import Mapping
 from typing import Final, TypeVar
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put
-from quorate.core.authority.authority_view import Versioned
+from quorate.control.execution.change import ChangeContext
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.monitoring.alerts import AlertReceiver
-from quorate.model.problems import Refused, error, warning
-from quorate.model.records import unchanged_guard
+from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.security.secret import Secret, alert_associated_data, fence_associated_data, resource_associated_data
@@ -108,27 +106,18 @@ def decrypt_resource_secrets(
     return made
 
 
-def add_secret_placeholders(
-    view: ClusterView, known: Versioned[H] | None, key: str, secrets: Mapping[str, Secret]
-) -> Transaction[ChangeResult]:
-    """Add empty placeholders for an object's secrets, and warn that an administrator must set their values.
-
-    This is for objects created from the change history or a configuration file. `key` is the object's store key.
-    """
-    if known is None:  # the object was not created, for example because its group does not exist any more
-        return no_change(ChangeResult(id=key, name=key, changed=False))
-    renewed = replace(known.record, secrets={**known.record.secrets, **secrets})
-    warnings = [
+def missing_secret_warnings(view: ClusterView, before: SecretHolder | None, after: SecretHolder) -> list[Problem]:
+    """Warn of each new secret without a value, as objects from the history or from a configuration file can have."""
+    return [
         warning(
             "secret_missing",
-            where=renewed.name,
-            secret=describe_secret(renewed, name),
-            command=command_to_set_secret(view, renewed, name),
+            where=after.name,
+            secret=describe_secret(after, name),
+            command=command_to_set_secret(view, after, name),
         )
-        for name in secrets
+        for name, secret in after.secrets.items()
+        if secret.missing and (before is None or name not in before.secrets)
     ]
-    result = ChangeResult(id=key.rpartition("/")[2], name=renewed.name, warnings=tuple(warnings))
-    return Transaction((unchanged_guard(key, known),), (put(key, renewed),), result)
 
 
 def decrypt_secrets(device: AlertReceiver | FenceDevice, keys: SecretKeys) -> dict[str, str]:

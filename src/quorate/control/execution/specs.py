@@ -6,78 +6,25 @@ is listed separately.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any, Final
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from quorate.control.execution.per_node_properties import key_with_node_name
-from quorate.control.execution.secret_values import without_secret_values
-from quorate.core.authority.authority_view import Versioned
+from quorate.control.execution.secret_values import SecretHolder, without_secret_values
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import Value, decode, encode, field_values
-from quorate.model.cluster.checks import CheckSpec
-from quorate.model.cluster.fault_domains import FaultDomainTree
-from quorate.model.cluster.fencing import FenceDevice
-from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
-from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.history.changes import ChangeAction, FieldChange, JsonObject, ObjectChange
-from quorate.model.monitoring.alerts import AlertReceiver
-from quorate.model.quorum.configuration import QuorumSpec
+from quorate.model.kinds import KINDS_BY_NAME, Kind, Specs, kind_of_key, name_of
 from quorate.model.resources.dependency import format_dependency
-from quorate.model.resources.registered_type import RegisteredType, code_digest
-from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
-
-_CLASSES: Final[tuple[tuple[str, str, type[Value]], ...]] = (
-    (keys.SPEC_CLUSTER, "cluster", ClusterSpec),
-    (keys.SPEC_QUORUM, "quorum", QuorumSpec),
-    (keys.SPEC_FAULT_DOMAINS, "fault_domains", FaultDomainTree),
-    (keys.SPEC_NODE, "node", NodeSpec),
-    (keys.SPEC_GROUP, "group", GroupSpec),
-    (keys.SPEC_RESOURCE, "resource", ResourceSpec),
-    (keys.SPEC_GROUP_SET, "set", GroupSetSpec),
-    (keys.SPEC_NETWORK, "network", NetworkSpec),
-    (keys.SPEC_FENCE_DEVICE, "fence_device", FenceDevice),
-    (keys.SPEC_ALERT_RECEIVER, "alert_receiver", AlertReceiver),
-    (keys.SPEC_CHECK, "check", CheckSpec),
-    (keys.SPEC_RESOURCE_TYPE, "resource_type", RegisteredType),
-)
-
-
-def spec_class_of(key: str) -> tuple[str, type[Value]] | None:
-    """Return the kind and class of the spec that is stored under this key, or None if it is not a spec key."""
-    found = (entry for entry in _CLASSES if key == entry[0] or (entry[0].endswith("/") and key.startswith(entry[0])))
-    return next(((kind, form) for _, kind, form in found), None)
-
-
-def cached_spec(view: ClusterView, key: str) -> Versioned[Any] | None:
-    """Return the cached spec under this key, with its revision."""
-    singles = {
-        keys.SPEC_CLUSTER: view.cluster,
-        keys.SPEC_QUORUM: view.quorum,
-        keys.SPEC_FAULT_DOMAINS: view.fault_domains,
-    }
-    if key in singles:
-        return singles[key]
-    tables: dict[str, Mapping[Any, Versioned[Any]]] = {
-        keys.SPEC_NODE: view.nodes,
-        keys.SPEC_GROUP: view.stored_groups,
-        keys.SPEC_RESOURCE: view.stored_resources,
-        keys.SPEC_GROUP_SET: view.sets,
-        keys.SPEC_NETWORK: view.networks,
-        keys.SPEC_FENCE_DEVICE: view.fence_devices,
-        keys.SPEC_ALERT_RECEIVER: view.alert_receivers,
-        keys.SPEC_CHECK: view.checks,
-        keys.SPEC_RESOURCE_TYPE: view.registered_types,
-    }
-    prefix = next((prefix for prefix in tables if key.startswith(prefix)), None)
-    own = key.removeprefix(prefix or "")
-    return tables[prefix].get(int(own) if prefix == keys.SPEC_NODE else own) if prefix is not None else None
+from quorate.model.resources.registered_type import code_digest
+from quorate.model.resources.workload import ResourceSpec
 
 
 def spec_to_dict(record: Value) -> JsonObject:
     """Return a record as a plain dict. It contains the names of secrets, but not their values."""
-    if isinstance(record, AlertReceiver | FenceDevice | ResourceSpec):
+    if isinstance(record, SecretHolder):
         record = without_secret_values(record)
     made: JsonObject = decode(encode(record), dict[str, Any])
     return made
@@ -85,15 +32,15 @@ def spec_to_dict(record: Value) -> JsonObject:
 
 def cached_spec_dict(view: ClusterView, key: str) -> JsonObject | None:
     """Return the cached spec under this key as a plain dict."""
-    known = cached_spec(view, key)
-    return spec_to_dict(known.record) if known is not None else None
+    spec = view.spec(key)
+    return spec_to_dict(spec) if spec is not None else None
 
 
 def spec_from_dict(key: str, value: JsonObject) -> Value:
     """Convert a plain dict back into the record for this key. Raises CorruptData if it is invalid."""
-    found = spec_class_of(key)
-    assert found is not None, key
-    return decode(encode(value), found[1], key)
+    kind: Kind[Value] | None = kind_of_key(key)
+    assert kind is not None, key
+    return decode(encode(value), kind.spec, key)
 
 
 def flatten_spec(key: str, value: JsonObject | None) -> dict[str, Any]:
@@ -126,22 +73,28 @@ def diff_object(
 
     References to other objects are shown with the current names of those objects.
     """
-    found = spec_class_of(key)
-    if found is None or before == after:
+    kind = kind_of_key(key)
+    if kind is None or before == after:
         return None
     old, new = flatten_spec(key, before), flatten_spec(key, after)
     action: ChangeAction = "changed" if before is not None and after is not None else "removed" if before else "added"
     fields = tuple(
-        _field_change(view, name, old.get(name), new.get(name))
+        _field_change(view, kind, name, old.get(name), new.get(name))
         for name in changed_fields(old, new)
         if action == "changed" or (old or new).get(name) not in ("", [], None)
     )
     record = spec_from_dict(key, after or before or {}) if key.startswith(keys.SPEC_RESOURCE) else None
     name = view.resource_name(record) if isinstance(record, ResourceSpec) else spec_name(key, before, after)
-    return ObjectChange(action=action, kind=found[0], name=name, key=key, fields=fields)
+    return ObjectChange(action=action, kind=kind.name, name=name, key=key, fields=fields)
 
 
-def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> FieldChange:  # noqa: ANN401 - JSON
+def diff_specs(view: ClusterView, wanted: Specs) -> tuple[ObjectChange, ...]:
+    """Return the diff of each object in `wanted` that differs from its record in `view`."""
+    dicts = {key: spec_to_dict(spec) for key, spec in wanted.items() if spec is not None}
+    return tuple(filter(None, (diff_object(view, key, cached_spec_dict(view, key), dicts.get(key)) for key in wanted)))
+
+
+def _field_change(view: ClusterView, kind: Kind[Any], field: str, before: Any, after: Any) -> FieldChange:  # noqa: ANN401 - JSON
     """Describe a field's change for the history. Mask secrets and code, as all users can read the history."""
     if field == "code":
         old, new = (code_digest(code.encode()) if isinstance(code, str) else None for code in (before, after))
@@ -151,7 +104,15 @@ def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> Fie
     if field.startswith("secrets."):
         word = "(another value)" if before and after else "(set)"
         return FieldChange(field=field, before="(set)" if before else None, after=word if after else None)
-    return FieldChange(field=field, before=_ids_to_names(view, field, before), after=_ids_to_names(view, field, after))
+    own, dot, entry = field.partition(".")
+    targets = [KINDS_BY_NAME[one.to] for one in kind.references if one.field == own and not one.by_name]
+    if targets and dot:
+        return FieldChange(field=f"{own}.{_names(view, targets, entry)}", before=before, after=after)
+    if targets:
+        before, after = (_names(view, targets, value) for value in (before, after))
+    if field == "depends_on":
+        before, after = (None if value is None else format_dependency(value) for value in (before, after))
+    return FieldChange(field=field, before=before, after=after)
 
 
 def spec_name(key: str, before: JsonObject | None, after: JsonObject | None) -> str:
@@ -159,18 +120,8 @@ def spec_name(key: str, before: JsonObject | None, after: JsonObject | None) -> 
     return str((after or before or {}).get("name") or key.rpartition("/")[2])
 
 
-def _ids_to_names(view: ClusterView, field: str, value: Any) -> Any:  # noqa: ANN401 - JSON is what it is
-
-    def name(own: str) -> str:
-        known = view.resources.get(own) or view.groups.get(own) or view.sets.get(own)
-        return known.record.name if known is not None else own
-
-    if field in {"preferred_owners", "possible_owners"} and isinstance(value, list):
-        return [node_name(view, node) for node in value]
-    if field in {"starts_after", "groups"} and isinstance(value, list):
-        return [name(entry) for entry in value]
-    if field == "group" and isinstance(value, str):
-        return name(value)
-    if field == "depends_on" and isinstance(value, list):
-        return format_dependency(tuple(tuple(part) for part in value), name)
-    return value
+def _names(view: ClusterView, kinds: Sequence[Kind[Any]], ids: Any) -> Any:  # noqa: ANN401 - JSON is what it is
+    if isinstance(ids, list):
+        return [_names(view, kinds, one) for one in ids]
+    found = (name_of(spec) for kind in kinds if (spec := view.spec(f"{kind.prefix}{ids}")) is not None)
+    return next(found, node_name(view, ids) if ids and isinstance(ids, int) else ids)

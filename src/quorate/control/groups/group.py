@@ -5,43 +5,30 @@ The commands only record the desired state. The cluster then starts or stops the
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from collections.abc import Mapping
+from typing import Final
 
 from quorate.control.execution.change import (
     ChangeContext,
     ChangeResult,
     Transaction,
-    delete,
     no_change,
-    put,
-    with_audit,
 )
 from quorate.control.execution.group_state import get_group_assignment, is_group_offline, state_of_group
 from quorate.control.execution.lookup import (
     find_group,
     find_nodes,
     find_or_refuse,
-    guard_desired_state,
-    guard_group,
     parse_instance_name,
 )
-from quorate.control.execution.names import name_in_use_error, name_problems, unknown_name_error, update_name_index
-from quorate.control.groups.checkpoints import resource_data_deletions
 from quorate.control.groups.clone_instances import clone_dependent_problems, start_instance, stop_instance
 from quorate.control.groups.maintenance import maintenance_problems
-from quorate.control.groups.placement_warnings import placement_warnings
-from quorate.control.groups.requirements import (
-    deletion_guards,
-    deletion_problems,
-    group_locked_problems,
-    resource_start_problems,
-)
 from quorate.control.groups.writes import change_group_intent
-from quorate.core.authority.authority_view import Versioned
+from quorate.control.planner import change_object, describe_properties, rename_object, with_properties
+from quorate.control.rules.requirements import group_locked_problems, resource_start_problems
 from quorate.core.failover.failed_check import blocking_failed_check
 from quorate.core.failover.replica_reports import replica_reports
-from quorate.core.fencing.required_proof import fencing_shortfall, unfenced_primaries
+from quorate.core.fencing.required_proof import unfenced_primaries
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.filters import (
     CLONE_INSTANCE_REASON_CODES,
@@ -53,16 +40,13 @@ from quorate.core.placement.state import EVACUATION_REASON_CODES, PlacementState
 from quorate.core.view.clones import healthy_instance_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name
-from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import GROUP_SCHEMA, parse_common_properties, to_record_fields
-from quorate.model.problems import Problem, Refused, deprecation_warnings, error, has_errors, quote_name, warning
-from quorate.model.records import Guard, Put, unchanged_guard
-from quorate.model.resources.clones import instance_id, strip_instance_suffix
+from quorate.model.common_properties import GROUP_SCHEMA, parse_common_properties
+from quorate.model.kinds import key_of
+from quorate.model.problems import Problem, Refused, error, has_errors, quote_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import DataLossApproval
-from quorate.model.resources.workload import GroupMoveRequest, GroupSetSpec, GroupSpec, Reason, should_group_be_online
-from quorate.model.text.formatting import humanize_identifier
+from quorate.model.resources.workload import GroupMoveRequest, GroupSpec, Reason, should_group_be_online
 from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.groups import NewGroup
 
@@ -76,33 +60,18 @@ FAILBACK_TYPES = {"prevent": 0, "immediate": 1}
 
 def create_group(view: ClusterView, request: NewGroup, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Create a group that has no resources yet and is offline."""
-    problems = name_problems(request.name, "name")
-    if view.find(view.groups, request.name) is not None:
-        problems.append(name_in_use_error("group", request.name, "name"))
+    problems: list[Problem] = []
     preferred = find_nodes(view, request.preferred_owners, problems, "preferred_owners")
-    values, faults = parse_common_properties(GROUP_SCHEMA, request.properties, "properties")
-    problems += faults
-    fields = _to_spec_fields(view, values, problems)
-    if preferred and "preferred_owners" in values:
+    blank = GroupSpec(id=change_context.id, name=request.name, preferred_owners=preferred)
+    spec = requested_group(view, blank, request.properties, problems)
+    if preferred and "preferred_owners" in parse_common_properties(GROUP_SCHEMA, request.properties, "")[0]:
         problems.append(error("property_given_twice", where="preferred_owners", property="preferred_owners"))
-    if request.failback:
-        if request.failback not in FAILBACK_TYPES:
-            value, choices = quote_name(request.failback), ", ".join(FAILBACK_TYPES)
-            problems.append(
-                error("property_choice", where="failback", property="failback", value=value, choices=choices)
-            )
-        fields["auto_failback_type"] = FAILBACK_TYPES.get(request.failback, 0)
-    if problems:
-        raise Refused(problems)
-    spec = replace(GroupSpec(id=change_context.id, name=request.name, preferred_owners=preferred), **fields)
-    name_key = keys.name_index_key("group", request.name)
-    warnings = deprecation_warnings("group", request.properties) + placement_warnings(view, spec)
-    change = Transaction(
-        guards=(unchanged_guard(keys.SPEC_GROUP + spec.id, None), unchanged_guard(name_key, None)),
-        writes=(put(keys.SPEC_GROUP + spec.id, spec), Put(name_key, spec.id.encode())),
-        result=ChangeResult(id=spec.id, name=spec.name, warnings=warnings),
-    )
-    return with_audit(change, change_context, "create", "group")
+    if request.failback in FAILBACK_TYPES:
+        spec = replace(spec, auto_failback_type=FAILBACK_TYPES[request.failback])
+    elif request.failback:
+        value, choices = quote_name(request.failback), ", ".join(FAILBACK_TYPES)
+        problems.append(error("property_choice", where="failback", property="failback", value=value, choices=choices))
+    return change_object(view, None, spec, change_context, "create", problems=problems)
 
 
 def change_group(
@@ -111,104 +80,36 @@ def change_group(
     """Set properties of a group. A new list, such as the preferred owners, replaces the old one."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
-    values, faults = parse_common_properties(GROUP_SCHEMA, request.properties, "properties")
-    problems += faults
-    fields = _to_spec_fields(view, values, problems)
-    if spec is None or problems:
+    changed = requested_group(view, spec or GroupSpec(id="", name=name), request.properties, problems)
+    if spec is None:
         raise Refused(problems)
-    changed, warnings = replace(spec, **fields), deprecation_warnings("group", request.properties)
-    if changed == spec:
-        return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False, warnings=warnings))
-    needed_proof = next(filter(None, (fencing_shortfall(view, own) for own in view.assigned_ids(spec.id))), None)
-    if needed_proof is not None and changed.required_proof != spec.required_proof:
-        node, where = node_name(view, needed_proof.node), "properties.required_proof"
-        raise Refused([error("required_proof_in_use", where=where, group=spec.name, node=node)])
-    warnings += placement_warnings(view, changed)
-    if changed.is_cloned != spec.is_cloned and should_group_be_online(view.intent(spec.id)):
-        warnings += (warning("cloning_restarts_group", where="properties.instances", group=spec.name),)
-    change = Transaction(
-        guards=(guard_group(view, spec.id), *_owner_guards(view, spec.id)),
-        writes=(put(keys.SPEC_GROUP + spec.id, changed),),
-        result=ChangeResult(id=spec.id, name=spec.name, warnings=warnings),
-    )
-    detail = ", ".join(f"{n}={v}" for n, v in sorted(values.items()))
-    return with_audit(change, change_context, "set", "group", detail)
+    detail = describe_properties(spec, request.properties)
+    return change_object(view, spec, changed, change_context, "set", detail, problems=problems)
 
 
-def _to_spec_fields(view: ClusterView, values: Mapping[str, PropertyValue], problems: list[Problem]) -> dict[str, Any]:
-    """Convert properties to `GroupSpec` fields, resolving node names to numbers. Return {} on any problem."""
-    if isinstance(needed := values.get("needs_checks"), list):
-        known = [one.record.name for one in view.checks.values()]
-        unknown = (str(name) for name in needed if str(name).casefold() not in view.checks)
-        problems += [unknown_name_error("check", name, known, "properties.needs_checks") for name in unknown]
-    nodes = values.get("preferred_owners", [])
-    if isinstance(nodes, list) and all(isinstance(node, str) for node in nodes):
-        found = find_nodes(view, map(str, nodes), problems, "properties.preferred_owners")
-        owners = {"preferred_owners": found} if "preferred_owners" in values else {}
-        return {} if problems else {**to_record_fields(GROUP_SCHEMA, values), **owners}
-    return {}
-
-
-def _owner_guards(view: ClusterView, group: str) -> tuple[Guard, ...]:
-    """Return etcd compares that fail if the membership record of the group's owner node changes."""
-    members = (view.authority.members.get(view.assignments[own].record.owner) for own in view.assigned_ids(group))
-    return tuple(
-        unchanged_guard(keys.member_key(member.record.node), member) for member in members if member is not None
-    )
+def requested_group(
+    view: ClusterView, spec: GroupSpec, given: Mapping[str, PropertyValue], problems: list[Problem]
+) -> GroupSpec:
+    """Return the record with these properties, and add their faults to `problems`."""
+    spec = with_properties(spec, given, problems)
+    if isinstance(nodes := parse_common_properties(GROUP_SCHEMA, given, "")[0].get("preferred_owners"), list):
+        return replace(
+            spec, preferred_owners=find_nodes(view, map(str, nodes), problems, "properties.preferred_owners")
+        )
+    return spec
 
 
 def delete_group(
     view: ClusterView, name: str, change_context: ChangeContext, *, with_resources: bool = False
 ) -> Transaction[ChangeResult]:
     """Delete a group that is offline and has no resources. With `with_resources`, delete its resources, too."""
-    problems: list[Problem] = []
-    spec = find_or_refuse(find_group, view, name)
-    members = view.resources_of.get(spec.id, {})
-    if not is_group_offline(view, spec.id):
-        state = humanize_identifier(state_of_group(view, spec.id))
-        wanted = "online" if should_group_be_online(view.intent(spec.id)) else "offline"
-        problems.append(error("group_not_offline", where="group", group=spec.name, state=state, desired_state=wanted))
+    spec, problems = find_or_refuse(find_group, view, name), list[Problem]()
+    members = view.resources_of.get(spec.id, {}).values()
     if members and not with_resources:
-        names = ", ".join(sorted(resource.name for resource in members.values()))
+        names = ", ".join(sorted(resource.name for resource in members))
         problems.append(error("group_not_empty", where="group", override="--force", group=spec.name, resources=names))
-    problems = problems or deletion_problems(view, members.values())
-    if problems:
-        raise Refused(problems)
-    deleted_keys = [keys.SPEC_GROUP + spec.id, keys.name_index_key("group", spec.name), keys.INTENT_GROUP + spec.id]
-    deleted_keys.append(keys.GROUP_DATA + spec.id)
-    for resource in members.values():
-        deleted_keys.append(keys.SPEC_RESOURCE + resource.id)
-    guards = [guard_group(view, spec.id), guard_desired_state(view, spec.id)]
-    guards += deletion_guards(view, members.values())
-    known = view.assignments.get(spec.id)
-    if known is not None:
-        deleted_keys.append(keys.ASSIGNMENT + spec.id)
-        guards.append(unchanged_guard(keys.ASSIGNMENT + spec.id, known))
-    for (node, group), status in view.facts.items():
-        if group != spec.id == strip_instance_suffix(group):
-            deleted_keys += [keys.GROUP_DATA + group, *(keys.RESOURCE_DATA + instance_id(own, node) for own in members)]
-        if strip_instance_suffix(group) == spec.id:
-            # No resource may have started meanwhile, so the last reports of the owners must not have changed.
-            deleted_keys.append(keys.group_status_key(node, group))
-            guards.append(unchanged_guard(keys.group_status_key(node, group), status))
-    saved = (write for resource in members.values() for write in resource_data_deletions(view, resource))
-    referrers = []
-    for key, other in _groups_and_sets(view):
-        # A missing group counts as ready, so each list of alternatives that names it is always satisfied.
-        kept = replace(other.record, depends_on=tuple(part for part in other.record.depends_on if spec.id not in part))
-        if isinstance(kept, GroupSetSpec):
-            kept = replace(kept, groups=tuple(group for group in kept.groups if group != spec.id))
-        if kept != other.record:
-            guards.append(unchanged_guard(key, other))
-            referrers.append(put(key, kept))
-    writes = (*(delete(key) for key in deleted_keys), *saved, *referrers)
-    change = Transaction(tuple(guards), writes, ChangeResult(id=spec.id, name=spec.name))
-    return with_audit(change, change_context, "delete", "group")
-
-
-def _groups_and_sets(view: ClusterView) -> Iterator[tuple[str, Versioned[Any]]]:
-    yield from ((keys.SPEC_GROUP + own, known) for own, known in view.stored_groups.items())
-    yield from ((keys.SPEC_GROUP_SET + own, known) for own, known in view.sets.items())
+    together = dict.fromkeys(map(key_of, members))
+    return change_object(view, spec, None, change_context, "delete", problems=problems, together=together)
 
 
 def start_group(
@@ -334,46 +235,8 @@ def stop_group(
 def rename_group(
     view: ClusterView, name: str, request: RenameRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Rename a group. Running resources are not affected."""
-    problems: list[Problem] = []
-    spec = find_group(view, name, problems)
-    problems += name_problems(request.name, "name")
-    holder = view.find(view.groups, request.name)
-    if spec is not None and holder is not None and holder.id != spec.id:
-        problems.append(name_in_use_error("group", request.name, "name"))
-    if spec is None or problems:
-        raise Refused(problems)
-    if request.name == spec.name:
-        return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    guards, writes = update_name_index("group", spec.id, spec.name, request.name)
-
-    def renamed(given: str) -> str:
-        return request.name if given.casefold() == spec.name.casefold() else given
-
-    others = (
-        view.groups[own].record
-        for own in sorted((view.readers_of({spec.id}) | view.clone_dependents.keys()) - {spec.id})
-    )
-    readers = [
-        changed
-        for one in others
-        if (
-            changed := replace(
-                one, reads_from=renamed(one.reads_from), needs_instance_of=tuple(map(renamed, one.needs_instance_of))
-            )
-        )
-        != one
-    ]
-    change = Transaction(
-        (guard_group(view, spec.id), *guards, *(guard_group(view, reader.id) for reader in readers)),
-        (
-            put(keys.SPEC_GROUP + spec.id, replace(spec, name=request.name)),
-            *(put(keys.SPEC_GROUP + reader.id, reader) for reader in readers),
-            *writes,
-        ),
-        ChangeResult(id=spec.id, name=request.name),
-    )
-    return with_audit(change, change_context, "rename", "group", f"it was {spec.name}")
+    """Rename a group, also in the groups that name it. Running resources are not affected."""
+    return rename_object(view, find_group, name, request.name, change_context)
 
 
 def _accepted_loss(

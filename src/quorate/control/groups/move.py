@@ -12,8 +12,8 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.group_state import get_group_assignment
 from quorate.control.execution.lookup import find_group, find_node, find_or_refuse
 from quorate.control.groups.maintenance import maintenance_problems
-from quorate.control.groups.requirements import group_locked_problems
 from quorate.control.groups.writes import change_group_intent
+from quorate.control.rules.requirements import group_locked_problems
 from quorate.core.explain.commits import missing_standbys_after_move
 from quorate.core.explain.remedies import steps_to_make_nodes_eligible
 from quorate.core.failover.failed_check import blocking_failed_check

@@ -9,47 +9,30 @@ from quorate.control.execution.change import (
     ChangeContext,
     ChangeResult,
     Transaction,
-    delete,
     no_change,
-    put,
-    with_audit,
 )
 from quorate.control.execution.group_state import get_group_assignment, resource_status
 from quorate.control.execution.lookup import (
     find_instance_resource,
     find_or_refuse,
     find_resource,
-    guard_desired_state,
-    guard_group,
 )
-from quorate.control.execution.names import name_in_use_error, name_problems
-from quorate.control.groups.checkpoints import resource_data_deletions
 from quorate.control.groups.clone_instances import clone_dependent_problems, require_single_instance
 from quorate.control.groups.group import start_on_owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
-from quorate.control.groups.requirements import (
-    deletion_guards,
-    deletion_problems,
-    locked_resource_problems,
-    resource_start_problems,
-)
 from quorate.control.groups.resource_maintenance import maintenance_without_resources, resource_state_problems
-from quorate.control.groups.writes import change_group_intent, change_resource_spec
+from quorate.control.groups.writes import change_group_intent
+from quorate.control.planner import change_object, rename_object
+from quorate.control.rules.requirements import locked_resource_problems, resource_start_problems
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, has_errors
-from quorate.model.records import Guard, Write
-from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.dependency import referenced_resources
 from quorate.model.resources.workload import (
-    STOPPED_STATES,
     FailResourceRequest,
     ResourceSpec,
-    display_state,
     should_be_online,
 )
-from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.changes import RenameRequest
 
 
@@ -127,67 +110,17 @@ def delete_resource(
 
     With `drop_dependencies`, other resources that depend on the deleted resource lose this dependency.
     """
-    spec = find_or_refuse(find_resource, view, name)
-    problems: list[Problem] = []
-    state = resource_status(view, spec).state
-    if should_be_online(spec, view.intent(spec.group)) or state not in STOPPED_STATES:
-        now = humanize_identifier(display_state(state))
-        wanted = "online" if should_be_online(spec, view.intent(spec.group)) else "offline"
-        problems.append(
-            error(
-                "resource_not_offline",
-                where="resource",
-                resource=view.resource_name(spec),
-                state=now,
-                desired_state=wanted,
-            )
-        )
-    problems += deletion_problems(view, (spec,))
-    members = view.resources_of.get(spec.group, {})
-    dependents = [resource for resource in members.values() if spec.id in referenced_resources(resource.depends_on)]
-    ordered = [resource for resource in members.values() if spec.id in resource.starts_after]
+    spec, problems = find_or_refuse(find_resource, view, name), list[Problem]()
+    members = view.resources_of[spec.group].values()
+    dependents = ", ".join(sorted(one.name for one in members if spec.id in referenced_resources(one.depends_on)))
     if dependents and not drop_dependencies:
-        names = ", ".join(sorted(resource.name for resource in dependents))
+        shown = view.resource_name(spec)
         problems.append(
             error(
-                "dependent_resource_exists",
-                where="resource",
-                override="--force",
-                resource=view.resource_name(spec),
-                dependents=names,
+                "dependent_resource_exists", where="resource", override="--force", resource=shown, dependents=dependents
             )
         )
-    if problems:
-        raise Refused(problems)
-    group = view.groups[spec.group].record
-    intent = view.intent(spec.group)
-    guards: list[Guard] = [guard_group(view, spec.group), guard_desired_state(view, spec.group)]
-    guards += deletion_guards(view, (spec,))
-    writes: list[Write] = [
-        delete(keys.SPEC_RESOURCE + spec.id),
-        put(keys.SPEC_GROUP + group.id, group),
-        *resource_data_deletions(view, spec),
-    ]
-    for other in {resource.id: resource for resource in (*dependents, *ordered)}.values():
-        parts = (tuple(entry for entry in part if entry != spec.id) for part in other.depends_on)
-        after = tuple(entry for entry in other.starts_after if entry != spec.id)
-        freed = replace(other, depends_on=tuple(part for part in parts if part), starts_after=after)
-        writes.append(put(keys.SPEC_RESOURCE + other.id, freed))
-    if (
-        spec.id in intent.own_states
-        or spec.id in map(strip_instance_suffix, intent.fail)
-        or spec.id in intent.resource_maintenance
-    ):
-        own = {resource: state for resource, state in intent.own_states.items() if resource != spec.id}
-        fail = {
-            resource: request for resource, request in intent.fail.items() if strip_instance_suffix(resource) != spec.id
-        }
-        left = replace(
-            intent, own_states=own, fail=fail, resource_maintenance=maintenance_without_resources(intent, spec.id)
-        )
-        writes.append(put(keys.INTENT_GROUP + spec.group, left))
-    change = Transaction(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=view.resource_name(spec)))
-    return with_audit(change, change_context, "delete", "resource")
+    return change_object(view, spec, None, change_context, "delete", problems=problems, force=True)
 
 
 def _resource_and_dependencies(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> dict[str, ResourceSpec]:
@@ -216,15 +149,4 @@ def rename_resource(
     view: ClusterView, name: str, request: RenameRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Rename a resource. Running resources are not affected, and dependencies remain valid."""
-    problems: list[Problem] = []
-    spec = find_resource(view, name, problems)
-    problems += name_problems(request.name, "name")
-    holder = view.find_resource(spec.group, request.name) if spec is not None else None
-    if spec is not None and holder is not None and holder.id != spec.id:
-        problems.append(name_in_use_error("resource", view.full_name(holder), "name"))
-    if spec is None or problems:
-        raise Refused(problems)
-    if request.name == spec.name:
-        return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
-    change = change_resource_spec(view, replace(spec, name=request.name))
-    return with_audit(change, change_context, "rename", "resource", f"it was {spec.name}")
+    return rename_object(view, find_resource, name, request.name, change_context)

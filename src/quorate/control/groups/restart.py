@@ -14,10 +14,10 @@ from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.control.groups.clone_instances import require_single_instance
 from quorate.control.groups.group import start_group, start_on_owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
-from quorate.control.groups.requirements import locked_resource_problems, resource_start_problems
 from quorate.control.groups.resource import resource_and_dependents, start_resource
 from quorate.control.groups.resource_maintenance import maintenance_without_resources, resource_state_problems
 from quorate.control.groups.writes import change_group_intent
+from quorate.control.rules.requirements import locked_resource_problems, resource_start_problems
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace

@@ -1,4 +1,4 @@
-"""Build the transactions that write a resource's configuration, or the desired state of a group or node.
+"""Build the transactions that write the desired state of a group or node.
 
 These transactions use optimistic concurrency control. If a record that the placement checks have read changes, the
 transaction fails and the command retries. Otherwise two concurrent group starts could together violate an anti-affinity
@@ -18,7 +18,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem
-from quorate.model.records import Guard, Write, unchanged_guard
+from quorate.model.records import Guard, unchanged_guard
 from quorate.model.resources.clones import instance_node, strip_instance_suffix
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
@@ -26,21 +26,6 @@ MAX_GUARDED_GROUPS_PER_NODE: Final = 400
 """The maximum number of other groups on a node that a start transaction guards for its capacity check.
 
 The size of a transaction is limited, and a lack of capacity endangers no data."""
-
-
-def change_resource_spec(
-    view: ClusterView, changed: ResourceSpec, *, writes: tuple[Write, ...] = (), warnings: tuple[Problem, ...] = ()
-) -> Transaction[ChangeResult]:
-    """Build the transaction that writes a resource's new spec, together with `writes`.
-
-    The transaction also rewrites the group's spec, so that concurrent changes within the group conflict.
-    """
-    group, key = view.groups[changed.group].record, keys.SPEC_RESOURCE + changed.id
-    return Transaction(
-        guards=(guard_group(view, group.id), unchanged_guard(key, view.resources[changed.id])),
-        writes=(put(key, changed), put(keys.SPEC_GROUP + group.id, group), *writes),
-        result=ChangeResult(id=changed.id, name=view.resource_name(changed), warnings=warnings),
-    )
 
 
 def change_group_intent(

@@ -15,7 +15,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.lookup import find_group, find_resource, parse_uint
 from quorate.control.execution.pagination import PageRequest
-from quorate.control.execution.specs import diff_object, spec_class_of, spec_to_dict
+from quorate.control.execution.specs import diff_object, spec_to_dict
 from quorate.core.drills import describe_drill_outcome
 from quorate.core.incidents.planned_moves import describe_moves
 from quorate.core.view.cluster_view import ClusterView
@@ -33,6 +33,7 @@ from quorate.model.history.changes import (
     PastChangeView,
     unpack_edits,
 )
+from quorate.model.kinds import kind_of_key
 from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.model.records import StoreSnapshot
 from quorate.schema.history import PastChange, PastChanges
@@ -113,8 +114,8 @@ def _build_history(snapshot: StoreSnapshot) -> ChangeHistory:
             changes.append(RecordedChange(own, item.mod_revision, record, edits, kept.left_out))
         elif item.key == keys.HISTORY_PRUNE_POINT:
             floor = decode(item.value, HistoryPrunePoint, item.key).revision
-        elif (found := spec_class_of(item.key)) is not None:
-            now[item.key] = spec_to_dict(decode(item.value, found[1], item.key))
+        elif (kind := kind_of_key(item.key)) is not None:
+            now[item.key] = spec_to_dict(decode(item.value, kind.spec, item.key))
     changes.sort(key=lambda change: change.revision, reverse=True)
     return ChangeHistory(snapshot.position.revision, floor, tuple(changes), now)
 

@@ -1,28 +1,33 @@
 """Revert a past configuration change. The revert is validated and recorded as a new change (decision 0072).
 
-A revert restores only the fields that the past change touched. It runs the regular create, change and delete commands
-on a copy of the cluster state, then commits all their writes in one transaction.
-
-The revert is refused if any of these commands is refused. It is also refused if it would have to restore a read-only
-value, such as a node's number.
+A revert restores only the fields that the past change touched. It obeys the same rules as any other change
+(`control.planner`). It is refused if it would have to restore what only the cluster sets, such as an evicted node.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Mapping
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
-from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import execute
-from quorate.control.execution.specs import cached_spec_dict, changed_fields, flatten_spec, spec_class_of, spec_name
+from quorate.control.execution.secret_values import SecretHolder, missing_secret_warnings
+from quorate.control.execution.specs import (
+    cached_spec_dict,
+    changed_fields,
+    flatten_spec,
+    spec_from_dict,
+    spec_name,
+    spec_to_dict,
+)
 from quorate.control.history.past_changes import ChangeHistory, RecordedChange, read_history
-from quorate.control.history.revert_commands import RevertTarget, revert_commands
+from quorate.control.planner import change_objects, restored_record
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model import keys
+from quorate.core.view.references import Target, target_of
+from quorate.model.base import Value, replace
 from quorate.model.history.changes import JsonObject, KeyEdit
-from quorate.model.problems import Problem, Refused, Severity, error, warning
-from quorate.model.text.formatting import humanize_identifier
+from quorate.model.kinds import kind_of, kind_of_key, name_of
+from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
 
 
 async def revert_change(
@@ -50,27 +55,22 @@ def build_revert(
         if past.left_out:
             raise Refused([error("change_not_kept", where="change", revision=past.revision)])
         raise Refused([error("nothing_to_revert", where="change", revision=past.revision)])
-    problems, wanted = list[Problem](), dict[str, JsonObject | None]()
-    for edit in past.edits:
-        wanted[edit.key] = _reverted_object(view, history, past, edit, problems, force=force)
-    stopping = [problem for problem in problems if problem.severity is Severity.ERROR]
-    if stopping:
-        raise Refused(stopping)
-    combined = TransactionBuilder(view)
-    for step in revert_commands(RevertTarget(view, wanted)):
-        _apply_step(combined, step, change_context, stopping, problems)
-    if not stopping:
-        stopping += _not_restored_problems(combined.view, wanted)
-    if stopping:
-        raise Refused(list(dict.fromkeys(stopping)))
-    done = ChangeResult(
-        id=record.object_id,
-        name=record.object_name or record.object_id,
-        changed=bool(combined.writes),
-        warnings=tuple(problems),
-    )
-    change = combined.build(done)
-    if not combined.writes:
+    problems, wanted = list[Problem](), dict[str, Value | None]()
+    then, after = (_present_names(view, history.specs_at(revision)) for revision in (past.revision - 1, past.revision))
+    for old in past.edits:
+        edit = KeyEdit(
+            key=old.key, before=_renamed(old.key, old.before, then), after=_renamed(old.key, old.after, after)
+        )
+        value = _reverted_object(view, history, past, edit, problems, force=force)
+        wanted[edit.key] = _wanted_record(view, edit.key, value, change_context, problems)
+    if has_errors(problems):
+        raise Refused(dict.fromkeys(problem for problem in problems if problem.severity is Severity.ERROR))
+    done = ChangeResult(id=record.object_id, name=record.object_name or record.object_id)
+    change = change_objects(view, wanted, change_context, done, restores=True)
+    created = (spec for key, spec in wanted.items() if isinstance(spec, SecretHolder) and view.spec(key) is None)
+    problems += [one for spec in created for one in missing_secret_warnings(view, None, spec)]
+    change = replace(change, result=replace(change.result, warnings=(*problems, *change.result.warnings)))
+    if not change.writes:
         return change
     detail = f"reverted revision {past.revision}: {record.verb} {record.kind} {record.object_name}, by {record.author}"
     return with_audit_record(
@@ -79,19 +79,40 @@ def build_revert(
     )  # fmt: skip
 
 
-def _apply_step(
-    combined: TransactionBuilder,
-    step: Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]],
-    change_context: ChangeContext,
-    found: list[Problem],
-    warnings: list[Problem],
-) -> None:
-    try:
-        change = step(combined.view, change_context)
-        combined.add(change)
-        warnings += change.result.warnings
-    except Refused as refused:
-        found += refused.problems
+def _present_names(view: ClusterView, earlier: Mapping[str, JsonObject]) -> dict[Target, str]:
+    """Return the present name of each object that had another one among the `earlier` records."""
+    specs = ((value.get("name", ""), view.spec(key)) for key, value in earlier.items())
+    return {
+        (kind_of(now).name, True, name.casefold()): name_of(now) for name, now in specs if now and name_of(now) != name
+    }
+
+
+def _renamed(key: str, value: JsonObject | None, names: Mapping[Target, str]) -> JsonObject | None:
+    """Return an earlier record with the present names of the objects to which it refers."""
+    if value is None or not names:
+        return value
+    spec = spec_from_dict(key, value)
+    return spec_to_dict(kind_of(spec).translated(spec, lambda one, name: names.get(target_of(one, name), name)))
+
+
+def _wanted_record(
+    view: ClusterView, key: str, value: JsonObject | None, change_context: ChangeContext, problems: list[Problem]
+) -> Value | None:
+    """Return the record that brings back `value`. Append to `problems` if a part of it cannot come back."""
+    kind, current = kind_of_key(key), view.spec(key)
+    assert kind is not None, key
+    spec = restored_record(view, spec_from_dict(key, value), change_context) if value is not None else None
+    if isinstance(spec, SecretHolder) and isinstance(current, SecretHolder):  # the history has no values of secrets
+        spec = replace(spec, secrets={name: one for name, one in current.secrets.items() if name in spec.secrets})
+    if spec is not None:
+        differing = changed_fields(flatten_spec(key, value), flatten_spec(key, spec_to_dict(spec)))
+        part = ", ".join(field for field in differing if field not in kind.derived)
+    else:
+        part = "" if kind.editable is None else "the creation" if value is None else "the deletion"
+    if part:
+        name = spec_name(key, value, cached_spec_dict(view, key))
+        problems.append(error("cannot_revert", where=name, part=part, kind=kind.noun, name=name))
+    return spec
 
 
 def _reverted_object(
@@ -156,24 +177,8 @@ def _with_edit_undone(edit: KeyEdit, now: JsonObject) -> JsonObject:
     return made
 
 
-def _not_restored_problems(view: ClusterView, wanted: dict[str, JsonObject | None]) -> list[Problem]:
-    found = []
-    for key, value in wanted.items():
-        now = cached_spec_dict(view, key)
-        fields = changed_fields(flatten_spec(key, value), flatten_spec(key, now))
-        if key == keys.SPEC_QUORUM:  # the coordinator clears these fields once it has removed the storage's vote
-            fields = tuple(field for field in fields if field not in {"kind", "path", "profile"})
-        elif key == keys.SPEC_CLUSTER:  # the coordinator sets this field once etcd uses the profile
-            fields = tuple(field for field in fields if field != "settled_profile")
-        if fields or (value is None) != (now is None):
-            part = "the creation" if value is None else "the deletion" if now is None else ", ".join(fields)
-            name = spec_name(key, value, now)
-            found.append(error("cannot_revert", where=name, part=part, kind=_kind(key), name=name))
-    return found
-
-
 def _kind(key: str) -> str:
-    return humanize_identifier((spec_class_of(key) or ("object",))[0])
+    return kind.noun if (kind := kind_of_key(key)) is not None else "object"
 
 
 def _later_changes(history: ChangeHistory, past: RecordedChange, key: str) -> str:

@@ -11,23 +11,27 @@ from typing import Final
 
 from quorate.control.cluster import networks
 from quorate.control.cluster import properties as cluster
+from quorate.control.cluster.alert_receivers import change_receiver
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit
 from quorate.control.execution.combine import TransactionBuilder
-from quorate.control.execution.lookup import find_resource
+from quorate.control.execution.lookup import find_object, find_resource
 from quorate.control.execution.names import unknown_value_error
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets
 from quorate.control.groups import resource_definition as resource_writing
 from quorate.control.nodes import properties as node_properties
+from quorate.control.planner import change_object, with_properties
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE_SCHEMA, find_common_property
+from quorate.model.kinds import KINDS, KINDS_BY_NAME
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error
 from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec
+from quorate.schema.alerts import AlertReceiverChange
 from quorate.schema.changes import PropertyChange
 from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
 from quorate.schema.resources import ResourceChange
@@ -124,9 +128,15 @@ def _change(
     if one.kind == "resource":
         change = _split_resource_properties(view, one, change_context.types)
         return resource_writing.change_resource(view, one.name, change, change_context, violations=violations)
-    if one.kind not in _COMMANDS:
-        raise Refused([unknown_value_error("class", one.kind, ("cluster", "resource", *_COMMANDS), "kind")])
-    return _COMMANDS[one.kind](view, one.name, request, change_context)
+    if one.kind == "alert_receiver":
+        return change_receiver(view, one.name, AlertReceiverChange(properties=one.properties), change_context)
+    if one.kind in _COMMANDS:
+        return _COMMANDS[one.kind](view, one.name, request, change_context)
+    if one.kind not in (known := {"interface", *(kind.name for kind in KINDS if kind.properties)}):
+        raise Refused([unknown_value_error("class", one.kind, known, "kind")])
+    spec, problems = find_object(view, KINDS_BY_NAME[one.kind], one.name), list[Problem]()
+    changed = with_properties(spec, one.properties, problems)
+    return change_object(view, spec, changed, change_context, "set", problems=problems)
 
 
 def _split_resource_properties(view: ClusterView, one: ObjectPropertiesRequest, types: TypeCatalogue) -> ResourceChange:

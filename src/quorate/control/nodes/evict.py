@@ -9,6 +9,7 @@ from __future__ import annotations
 from quorate.control.execution.blocked_units import blocked_unit_warnings
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
 from quorate.control.execution.lookup import find_node, find_or_refuse
+from quorate.control.execution.specs import diff_specs
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.explain.remedies import steps_to_make_nodes_eligible
 from quorate.core.fencing.required_proof import groups_needing_fencing
@@ -17,9 +18,11 @@ from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason
+from quorate.core.view.references import followed_changes
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import EvictionRequest, NodeSpec
+from quorate.model.kinds import key_of
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import unchanged_guard
 from quorate.schema.nodes import EvictRequest
@@ -53,7 +56,7 @@ def evict_node(
         reason=change_context.reason,
         force=request.force,
     )
-    return change_node_intent(
+    change = change_node_intent(
         view,
         node,
         replace(intent, eviction=eviction, requested_at_s=change_context.at_s),
@@ -64,6 +67,10 @@ def evict_node(
         warnings=tuple(problems),
         guards=(unchanged_guard(f"{keys.SPEC_NODE}{node.node}", view.nodes[node.node]),),
     )
+    referrers = diff_specs(
+        view, followed_changes(view, {key_of(node): None})
+    )  # they change in the eviction's last step
+    return replace(change, result=replace(change.result, objects=referrers))
 
 
 def _proof_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:

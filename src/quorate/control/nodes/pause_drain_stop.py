@@ -7,11 +7,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
 from quorate.control.execution.lookup import find_node, find_or_refuse
-from quorate.control.execution.names import name_in_use_error, name_problems, update_name_index
-from quorate.control.groups.durability import specs_after_node_rename
 from quorate.control.groups.writes import change_node_intent
+from quorate.control.planner import rename_object
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.versions import reported_software
 from quorate.core.placement.state import node_obstacle
@@ -116,31 +115,8 @@ STOP_ANYWAY_PROBLEM_CODES: Final = {
 def rename_node(
     view: ClusterView, name: str, request: RenameRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Rename a node.
-
-    Nodes identify each other by number and address. Resource properties that refer to the node are updated.
-    """
-    problems: list[Problem] = []
-    node = find_node(view, name, problems)
-    problems += name_problems(request.name, "name", host=True)
-    holder = next((k.record for k in view.nodes.values() if k.record.name.casefold() == request.name.casefold()), None)
-    if holder is not None and node is not None and holder.node != node.node:
-        problems.append(name_in_use_error("node", request.name, "name"))
-    if node is None or problems:
-        raise Refused(problems)
-    if request.name == node.name:
-        return no_change(ChangeResult(id=str(node.node), name=node.name, changed=False))
-    key = f"{keys.SPEC_NODE}{node.node}"
-    guards, writes = update_name_index("node", str(node.node), node.name, request.name)
-    for spec in specs_after_node_rename(view, node.name, request.name):
-        guards = (*guards, unchanged_guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]))
-        writes = (*writes, put(keys.SPEC_RESOURCE + spec.id, spec))
-    change = Transaction(
-        (unchanged_guard(key, view.nodes[node.node]), *guards),
-        (put(key, replace(node, name=request.name)), *writes),
-        ChangeResult(id=str(node.node), name=request.name),
-    )
-    return with_audit(change, change_context, "rename", "node", f"it was {node.name}")
+    """Rename a node, also in the properties that name it. Nodes identify each other by number and address."""
+    return rename_object(view, find_node, name, request.name, change_context)
 
 
 def stop_node(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:

@@ -25,9 +25,9 @@ from quorate.control.execution.lookup import (
 from quorate.control.execution.pagination import UNPAGINATED_REQUEST, PageRequest, paginate_by_name
 from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.execution.read_context import ReadContext, TypedReadContext, cache_freshness, format_rfc3339
-from quorate.control.groups.group_sets import group_or_set_name
 from quorate.control.groups.resource_definition import type_defaults
 from quorate.control.queries.failures import failure_counts, resource_flags, sum_of_failures
+from quorate.control.rules.groups import group_or_set_name
 from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.health_check import describe_check_state

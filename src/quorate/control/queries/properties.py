@@ -31,6 +31,7 @@ from quorate.model.base import Value
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import PROPERTY_SCHEMAS
+from quorate.model.kinds import KINDS_BY_NAME, name_of
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupSpec
@@ -64,7 +65,7 @@ def list_properties(context: Context, kind: str, name: str, bulk: Mapping[str, l
     """
     kinds = (kind,) if kind else PROPERTY_SCHEMAS
     view, name = context.view, _full_name(context.view, kind, name)
-    found = [made for each in kinds for made in (bulk[each] if each in _BULK_KINDS else _OBJECTS[each](context))]
+    found = [made for each in kinds for made in (bulk[each] if each in _BULK_KINDS else _objects(context, each))]
     chosen = [one for one in found if not name or one.name.casefold() == name.casefold()]
     if name and not chosen:
         names = [one.name for one in found]
@@ -74,6 +75,13 @@ def list_properties(context: Context, kind: str, name: str, bulk: Mapping[str, l
     if kind and not chosen:
         chosen = [object_properties(kind, "", None, {}, {})]
     return PropertyList(as_of=cache_freshness(context), objects=tuple(chosen))
+
+
+def _objects(context: Context, kind: str) -> list[ObjectProperties]:
+    if kind in _OBJECTS:
+        return _OBJECTS[kind](context)
+    specs = sorted(context.view.specs(KINDS_BY_NAME[kind]).items())
+    return [object_properties(kind, name_of(spec), spec, {}, {}) for _, spec in specs]
 
 
 def _cluster(context: Context) -> list[ObjectProperties]:

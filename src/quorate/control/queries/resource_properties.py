@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from quorate.control.execution.read_context import TypedReadContext
-from quorate.control.groups.requirements import required_dependency_names
 from quorate.control.queries import objects as queries
 from quorate.control.queries.object_properties import EffectiveValues, object_properties
+from quorate.control.rules.requirements import required_dependency_names
 from quorate.core.fencing.required_proof import resource_proof_level
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, TypeCharacteristic

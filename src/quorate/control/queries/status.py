@@ -12,7 +12,6 @@ from quorate.control.cluster.users import certificate_expiry_warnings
 from quorate.control.execution.read_context import ReadContext, cache_freshness, cluster_not_formed_error
 from quorate.control.groups.checkpoints import checkpoint_save_errors
 from quorate.control.groups.maintenance import maintenance_warnings
-from quorate.control.groups.placement_warnings import violated_placement_warnings
 from quorate.control.local_time import decision_time_at, format_local_time, format_time_suffix
 from quorate.control.nodes.rebuild_member import etcd_member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
@@ -34,6 +33,7 @@ from quorate.control.queries.path_problems import admission_blocked_problem, hea
 from quorate.control.queries.quorum import forced_quorum_warning
 from quorate.control.queries.resource_types import type_version_warnings
 from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
+from quorate.control.rules.placement_warnings import violated_placement_warnings
 from quorate.core.alerts.local_alerts import receiver_filter_problems
 from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.placement_cause import describe_down_cause

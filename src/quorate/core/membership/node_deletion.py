@@ -1,6 +1,6 @@
 """Delete all records of an evicted node from the cluster database (decision 0040).
 
-The node's statuses and its entries in owner lists are removed first, in several transactions if there are many. The
+The node's statuses and the references to it are removed first, in several transactions if there are many. The
 last transaction deletes the node itself. It also starts a rotation of the cluster's shared keys, because the evicted
 machine still has them.
 """
@@ -11,11 +11,11 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.references import followed_changes
 from quorate.model import keys
-from quorate.model.base import encode, replace
+from quorate.model.base import encode
 from quorate.model.cluster.nodes import EvictedNode, EvictionRequest, NodeSpec
 from quorate.model.records import Delete, Guard, Put, Write, unchanged_guard
-from quorate.model.resources.node_overrides import override_node
 from quorate.model.security.shared_keys import next_rotation
 
 MAX_CLEANUP_WRITES: Final = 500
@@ -39,7 +39,7 @@ def eviction_tombstone(eviction: EvictionRequest, spec: NodeSpec, at: str, at_s:
 def node_cleanup_writes(
     view: ClusterView, node: int, statuses: Sequence[str], guards: list[Guard]
 ) -> tuple[list[Write], bool]:
-    """Return the etcd writes that delete an evicted node's status records and remove it from owner lists.
+    """Return the etcd writes that delete an evicted node's status records and the references to it.
 
     The second result is True if these writes complete the cleanup. Their preconditions are appended to `guards`.
     """
@@ -54,23 +54,8 @@ def node_cleanup_writes(
 
 
 def _references(view: ClusterView, node: int, statuses: Sequence[str]) -> Iterator[tuple[Write, tuple[Guard, ...]]]:
-    for group, group_known in view.stored_groups.items():
-        if node in group_known.record.preferred_owners:
-            key, left = keys.SPEC_GROUP + group, tuple(n for n in group_known.record.preferred_owners if n != node)
-            yield (
-                Put(key, encode(replace(group_known.record, preferred_owners=left))),
-                (unchanged_guard(key, group_known),),
-            )
-    for resource, known in view.stored_resources.items():
-        spec, key = known.record, keys.SPEC_RESOURCE + resource
-        # An empty list would allow every node, so the last owner stays.
-        owners = tuple(n for n in spec.possible_owners if n != node) or spec.possible_owners
-        values = {name: value for name, value in spec.properties.items() if override_node(name) != str(node)}
-        if (owners, values) != (spec.possible_owners, spec.properties):
-            yield (
-                Put(key, encode(replace(spec, possible_owners=owners, stored_properties=values))),
-                (unchanged_guard(key, known),),
-            )
+    for key, spec in followed_changes(view, {f"{keys.SPEC_NODE}{node}": None}).items():
+        yield Put(key, encode(spec)), (unchanged_guard(key, view.known(key)),)
     for key in statuses:
         yield Delete(key), ()
 

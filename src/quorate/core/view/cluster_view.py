@@ -7,14 +7,14 @@ whose placement must be re-evaluated. The records about membership and leases ar
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from quorate.core.authority.authority_view import AuthorityView, Versioned
 from quorate.core.view.occupancy import NodeLoadTracker, current_allocation
 from quorate.model import keys
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.backup.checkpoint import CheckpointState
-from quorate.model.base import CorruptData, LocalValue, decode
+from quorate.model.base import CorruptData, LocalValue, Value, decode
 from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.cluster.drills import Drill
 from quorate.model.cluster.fault_domains import FaultDomainTree
@@ -25,6 +25,7 @@ from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, EvictedNode,
 from quorate.model.cluster.topology import HeartbeatPathsStatus, NetworkSpec, NodeAdaptersStatus
 from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.history.planned_moves import PlannedMoves
+from quorate.model.kinds import NODE, Kind, kind_of, kind_of_key, name_of
 from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.monitoring.incident import Incident
 from quorate.model.quorum.configuration import (
@@ -61,6 +62,7 @@ from quorate.model.security.users import UserCertificate
 
 T = TypeVar("T")
 V = TypeVar("V")
+S = TypeVar("S", bound=Value)
 F = TypeVar("F", QuorumStorageStatus, EtcdMemberStatus)
 N = TypeVar("N", GroupSpec, GroupSetSpec, NetworkSpec, FenceDevice, AlertReceiver)
 
@@ -75,6 +77,12 @@ class _Record(LocalValue):
     def raw(self) -> Versioned[bytes] | None:
         return None if self.value is None else Versioned(self.value, self.revision)
 
+    def put_raw(self, table: dict[str, Versioned[bytes]]) -> None:
+        if self.value is None:
+            table.pop(self.key, None)
+        else:
+            table[self.key] = Versioned(self.value, self.revision)
+
     def read(self, kind: type[V]) -> Versioned[V] | None:
         return None if self.value is None else Versioned(decode(self.value, kind, self.key), self.revision)
 
@@ -88,9 +96,8 @@ class _Record(LocalValue):
 _NESTED: Final = frozenset({keys.SPEC, "intent/"})
 """Key prefixes below which the second path segment determines the record type."""
 _TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
+    keys.NAME_INDEX: lambda view, _, record: record.put_raw(view.name_index),
     keys.INTENT_NODE: lambda view, name, record: record.put(view.node_intents, int(name), NodeIntent),
-    keys.SPEC_GROUP_SET: lambda view, name, record: record.put(view.sets, name, GroupSetSpec),
-    keys.SPEC_NETWORK: lambda view, name, record: record.put(view.networks, name, NetworkSpec),
     keys.NODE_FAILURES: lambda view, name, record: record.put(view.node_failures, int(name), NodeFailureHistory),
     keys.INCIDENT: lambda view, name, record: record.put(view.incidents, name, Incident),
     keys.PLANNED_MOVES: lambda view, name, record: record.put(view.planned_moves, int(name), PlannedMoves),
@@ -100,11 +107,7 @@ _TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
     keys.SESSION: lambda view, name, record: record.put(view.sessions, name, ConsoleSession),
     keys.SIGN_IN_LINK: lambda view, name, record: record.put(view.sign_in_links, name, SignInLink),
     keys.WITNESS: lambda view, name, record: record.put(view.witnesses, name, EnrolledWitness),
-    keys.SPEC_RESOURCE_TYPE: lambda view, name, record: record.put(view.registered_types, name, RegisteredType),
-    keys.SPEC_ALERT_RECEIVER: lambda view, name, record: record.put(view.alert_receivers, name, AlertReceiver),
     keys.ALERT: lambda view, name, record: record.put(view.alerts, name, Alert),
-    keys.SPEC_CHECK: lambda view, name, record: record.put(view.checks, name, CheckSpec),
-    keys.SPEC_FENCE_DEVICE: lambda view, name, record: record.put(view.fence_devices, name, FenceDevice),
     keys.FENCING: lambda view, name, record: record.put(view.fence_histories, int(name), FenceHistory),
     keys.EVICTED_NODE: lambda view, name, record: record.put(view.evicted, int(name), EvictedNode),
 }
@@ -185,6 +188,8 @@ class ClusterView:
         self.resources: dict[str, Versioned[ResourceSpec]] = {}
         self.resources_of: dict[str, dict[str, ResourceSpec]] = {}
         self._name_counts: dict[str, int] = {}
+        self.name_index: dict[str, Versioned[bytes]] = {}
+        """The id of the object that has a name, by `keys.name_index_key`."""
         self.assignments: dict[str, Versioned[Assignment]] = {}
         self.last_assigned: Versioned[bytes] | None = None
         self.last_specified: Versioned[bytes] | None = None
@@ -339,6 +344,8 @@ class ClusterView:
                 self._touch_group_of(name)
             case _ if prefix in _TABLES:
                 _TABLES[prefix](self, name, record)
+            case _ if slash and (kind := kind_of_key(record.key)) is not None:
+                record.put(self._table(kind), name, kind.spec)
             case _ if not slash:
                 self._store_singleton(record)
             case _:
@@ -497,6 +504,32 @@ class ClusterView:
             self._derive_instances(spec.group)
 
     # ---------------------------------------------------------------- queries
+
+    def _table(self, kind: Kind[S]) -> dict[Any, Versioned[S]]:
+        table: dict[Any, Versioned[S]] = vars(self).setdefault(kind.table, {})
+        return table
+
+    def known(self, key: str) -> Versioned[Any] | None:
+        """Return the stored record of the configured object with this key, and its revision."""
+        if (kind := kind_of_key(key)) is None or kind.is_single:
+            return getattr(self, kind.table) if kind is not None else None
+        own = key.removeprefix(kind.prefix)
+        return self._table(kind).get(int(own) if kind is NODE and own.isdecimal() else own)
+
+    def spec(self, key: str) -> Value | None:
+        """Return the record that applies to the configured object with this key: the stored one, or a default."""
+        known, kind = self.known(key), kind_of_key(key)
+        return known.record if known is not None else kind.default if kind is not None else None
+
+    def specs(self, kind: Kind[S]) -> dict[str, S]:
+        """Return the records of all objects of a kind, by their keys. Clone instances have no records."""
+        if kind.is_single:
+            return {kind.prefix: spec} if isinstance(spec := self.spec(kind.prefix), kind.spec) else {}
+        return {f"{kind.prefix}{own}": known.record for own, known in self._table(kind).items()}
+
+    def display_name(self, spec: Value) -> str:
+        """Return the name of any configured object as users see it."""
+        return self.resource_name(spec) if isinstance(spec, ResourceSpec) else name_of(spec) or kind_of(spec).noun
 
     def corrupt_revision(self, key: str) -> int | None:
         """Return the etcd revision of `key` if its value is corrupt, otherwise None."""

@@ -6,6 +6,7 @@ from typing import Literal
 
 from quorate.model.base import Value
 from quorate.model.formats import Timestamp
+from quorate.model.keys import KindName
 from quorate.model.problems import Problem
 
 
@@ -26,6 +27,11 @@ class RestoreRequest(Value, frozen=True, kw_only=True):
     """The key derived from the backup's passphrase. If it is empty, secrets are not restored."""
     map_nodes: dict[str, str] = {}
     """Maps the name of a node in the backup to the name of the current node that replaces it."""
+    corrections: dict[str, str] = {}
+    """Values that replace those of the backup, as on a command line. A key is the `where` of a problem, such as
+    `group/web.properties.priority`. An empty value resets the field."""
+    skip: tuple[str, ...] = ()
+    """The objects that stay as they are in the cluster, such as `check/gateway`. A group includes its resources."""
 
 
 class RestoreItem(Value, frozen=True, kw_only=True):
@@ -33,19 +39,7 @@ class RestoreItem(Value, frozen=True, kw_only=True):
 
     action: Literal["added", "changed", "removed"]
     """What the restore does with the object."""
-    kind: Literal[
-        "cluster",
-        "node",
-        "fault_domain",
-        "network",
-        "group",
-        "resource",
-        "set",
-        "fence_device",
-        "alert_receiver",
-        "check",
-        "resource_type",
-    ]
+    kind: KindName | Literal["fault_domain"]
     """The kind of the object. `set` is a group set."""
     name: str
     """The name of the object."""

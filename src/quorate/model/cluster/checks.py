@@ -8,19 +8,11 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from typing import Final, Literal
+from typing import Literal
 
 from quorate.model.base import LocalValue, Value
 from quorate.model.resources.health_check import HealthCheck, parse_health_check
 from quorate.model.text.amounts import parse_amount
-
-CHECK_SETTING_RANGES: Final = {
-    "interval_ms": (100, 3_600_000),
-    "timeout_ms": (100, 600_000),
-    "failures": (1, 100),
-    "recovery_ms": (0, 86_400_000),
-}
-"""Minimum and maximum of each numeric setting of a check."""
 
 CheckState = Literal["passed", "failed", "recovering"]
 """The state of a node check. *recovering*: it passes again, but not yet for long enough; the node keeps its groups,

@@ -12,8 +12,6 @@ from quorate.model.base import Value
 from quorate.model.security.secret import Secret
 
 FenceAction = Literal["off", "reboot"]
-FENCE_SETTING_RANGES: Final = {"level": (1, 9), "delay_ms": (0, 60_000), "retries": (0, 10), "timeout_s": (1, 600)}
-"""Minimum and maximum of each numeric setting of a fence device."""
 
 RESERVED_AGENT_PARAMETERS: Final = {"action", "option", "plug", "port", "nodename"}
 """Parameters that the cluster itself passes to a fence agent, and that users therefore cannot set."""

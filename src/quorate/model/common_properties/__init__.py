@@ -7,6 +7,7 @@ from typing import Final
 from quorate.model.common_properties.builders import PropertySchema
 from quorate.model.common_properties.cluster import CLUSTER_PROPERTIES, CLUSTER_SCHEMA
 from quorate.model.common_properties.groups import GROUP_PROPERTIES, GROUP_SCHEMA, GROUP_SET_SCHEMA
+from quorate.model.common_properties.monitoring import ALERT_RECEIVER_SCHEMA, CHECK_SCHEMA, FENCE_DEVICE_SCHEMA
 from quorate.model.common_properties.networks import (
     INTERFACE_PROPERTIES,
     INTERFACE_SCHEMA,
@@ -19,13 +20,15 @@ from quorate.model.common_properties.parsing import (
     parse_common_properties,
     to_property_values,
     to_record_fields,
-    validate_record_properties,
 )
 from quorate.model.common_properties.resources import RESOURCE_PROPERTIES, RESOURCE_SCHEMA, RESOURCE_TYPE_SCHEMA
 
 __all__ = [
+    "ALERT_RECEIVER_SCHEMA",
+    "CHECK_SCHEMA",
     "CLUSTER_PROPERTIES",
     "CLUSTER_SCHEMA",
+    "FENCE_DEVICE_SCHEMA",
     "GROUP_PROPERTIES",
     "GROUP_SCHEMA",
     "GROUP_SET_SCHEMA",
@@ -44,7 +47,6 @@ __all__ = [
     "parse_common_properties",
     "to_property_values",
     "to_record_fields",
-    "validate_record_properties",
 ]  # fmt: skip
 
 PROPERTY_SCHEMAS: Final[dict[str, PropertySchema]] = {
@@ -58,6 +60,9 @@ PROPERTY_SCHEMAS: Final[dict[str, PropertySchema]] = {
         RESOURCE_TYPE_SCHEMA,
         NETWORK_SCHEMA,
         INTERFACE_SCHEMA,
+        CHECK_SCHEMA,
+        FENCE_DEVICE_SCHEMA,
+        ALERT_RECEIVER_SCHEMA,
     )
 }
 """The built-in properties of each kind of cluster object, by the name of the kind."""

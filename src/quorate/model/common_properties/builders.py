@@ -27,6 +27,11 @@ class PropertySchema(LocalValue):
     settable: tuple[PropertyDefinition, ...]
     read_only: tuple[PropertyDefinition, ...] = ()
 
+    def limits(self, name: str) -> tuple[int, int]:
+        """Return the minimum and the maximum of a settable number."""
+        (found,) = (one for one in self.settable if one.name == name)
+        return int(found.minimum or 0), int(found.maximum or 0)
+
 
 def settable_property(
     record: type[Value],

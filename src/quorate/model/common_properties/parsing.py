@@ -5,6 +5,7 @@ This module also converts property values to and from the fields of stored recor
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -15,6 +16,7 @@ from quorate.model.problems import Problem, error, quote_name, suggest_name
 from quorate.model.resources.properties import (
     PropertyDefinition,
     PropertyForm,
+    PropertyKind,
     PropertyValue,
     check_property_count,
     check_property_value,
@@ -34,7 +36,7 @@ def find_common_property(definitions: tuple[PropertyDefinition, ...], name: str)
 def parse_common_properties(
     kind: PropertySchema, given: Mapping[str, PropertyValue], where: str
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
-    """Validate user-supplied property values. Return the values by canonical name, and all problems.
+    """Validate user-supplied property values. Return the valid ones by canonical name, and all problems.
 
     None selects a property's default. An enum value may be a name, or the number that Windows Server Failover
     Clustering uses.
@@ -42,17 +44,24 @@ def parse_common_properties(
     if too_many := check_property_count(given, len(kind.settable), kind.name, where):
         return {}, [too_many]
     values: dict[str, PropertyValue] = {}
-    problems: list[Problem] = []
+    problems, seen = list[Problem](), dict[str, str]()
     for name, value in given.items():
         definition = find_common_property(kind.settable, name)
         if definition is None:
             problems.append(_not_settable(kind, name, f"{where}.{name}"))
-        elif definition.name in values:
+        elif seen.setdefault(definition.name, name) != name:
             problems.append(error("property_given_twice", where=f"{where}.{name}", property=definition.name))
+        elif value is None and definition.required:
+            place, example = f"{where}.{name}", definition.example
+            problems.append(
+                error("setting_required", where=place, property=name, words=definition.words, example=example)
+            )
+        elif value is None:
+            values[definition.name] = definition.default
+        elif faults := check_property_value(definition, new := _normalize_value(definition, value), f"{where}.{name}"):
+            problems += faults
         else:
-            values[definition.name] = definition.default if value is None else _normalize_value(definition, value)
-            if value is not None:
-                problems += check_property_value(definition, values[definition.name], f"{where}.{name}")
+            values[definition.name] = new
     return values, problems
 
 
@@ -83,15 +92,6 @@ def to_property_values(record: Value, definitions: tuple[PropertyDefinition, ...
     return {d.name: _as_value(d, getattr(record, d.name)) for d in definitions}
 
 
-def validate_record_properties(
-    kind: PropertySchema, record: Value, definitions: tuple[PropertyDefinition, ...]
-) -> list[Problem]:
-    """Validate a stored record's non-default values for the properties in `definitions`. Return all problems."""
-    given = to_property_values(record, definitions)
-    changed = {d.name: given[d.name] for d in definitions if given[d.name] != d.default}
-    return parse_common_properties(kind, changed, "properties")[1]
-
-
 def _as_field(definition: PropertyDefinition, value: PropertyValue) -> object:
     if definition.default == UINT32_MAX and value == UINT32_MAX:
         return None
@@ -113,3 +113,40 @@ def _as_value(definition: PropertyDefinition, field: Any) -> PropertyValue:  # n
             return list(field)
         case _:
             return field  # type: ignore[no-any-return]
+
+
+_NUMBER = re.compile(r"-?\d+(\.\d+)?")
+
+
+def value_from_text(definition: PropertyDefinition | None, text: str) -> PropertyValue:
+    """Convert a value from a command line to the type of its property. "" becomes None; an invalid one stays text."""
+    if text == "":
+        return None
+    if definition is None:
+        return _guess(text)
+    match definition.kind:
+        case PropertyKind.STRING:
+            return text
+        case PropertyKind.STRINGS:
+            return [*split_list(text)]
+        case PropertyKind.INTEGER:
+            return int(text) if re.fullmatch(r"-?\d+", text) else text
+        case PropertyKind.NUMBER:
+            return float(text) if _NUMBER.fullmatch(text) else text
+        case PropertyKind.BOOLEAN:
+            folded = text.casefold()
+            return {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}.get(folded, text)
+
+
+def _guess(text: str) -> PropertyValue:
+    """Guess a value's data type from its text. Used if the property's definition is not available."""
+    if text in {"true", "false"}:
+        return text == "true"
+    if _NUMBER.fullmatch(text):
+        return float(text) if "." in text else int(text)
+    return text
+
+
+def split_list(text: str) -> list[str]:
+    """Split a comma-separated list, as typed by the user or formatted by `value_text`."""
+    return [entry.replace("\\,", ",") for entry in re.split(r"(?<!\\),", text)]

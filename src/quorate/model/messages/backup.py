@@ -29,12 +29,6 @@ PROBLEMS: Final[Messages] = {
         cause="The user who runs the command has no write access to the directory.",
         remedy="choose a directory that you can write to",
     ),
-    "backup_incomplete": Message(
-        "{kind} {name} is missing in the backup",
-        cause="Another object in the backup needs the missing object. Somebody has changed the backup, or the "
-        "cluster was already damaged when the backup was created.",
-        remedy="use another backup",
-    ),
     "backup_newer": Message(
         "the backup has functional level {level}, but this cluster has level {current}",
         cause="The backup comes from a newer release and can contain settings that this cluster does not know.",
@@ -77,7 +71,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "cannot_revert": Message(
         "{part} of {kind} {name} cannot be reverted",
-        cause="Quorate reverts a change with ordinary commands, and no command can restore this part of the object.",
+        cause="Only the cluster sets this part, or it is a secret, whose value the history does not keep.",
         remedy="use the commands for a {kind}, or restore a backup: quorate cluster restore FILE",
     ),
     "change_not_kept": Message(
@@ -118,6 +112,11 @@ PROBLEMS: Final[Messages] = {
         cause="These nodes use the restored data immediately, and their users may not know about the restore.",
         remedy="check with --dry-run what the restore changes",
         status=409,
+    ),
+    "node_replaced": Message(
+        "{field} of {kind} {name} is restored with other nodes: {nodes}",
+        cause="`--map-node` replaces a node wherever the backup names it.",
+        remedy="if that is wrong for this {kind}, change it after the restore",
     ),
     "snapshot_missing": Message(
         "this machine has no snapshot of the cluster database: {file} does not exist",
@@ -269,12 +268,6 @@ PROBLEMS: Final[Messages] = {
         "{secret} keeps its current value",
         cause="The value in the backup was not read, because the passphrase is missing, or the backup has no secrets.",
         remedy="if the backup has another value, set that value again: {command}",
-    ),
-    "secret_not_kept": Message(
-        "{device} cannot be created again: the history does not contain its secrets ({secrets})",
-        cause="Passwords would stay in the history after they were changed, so the history does not keep them.",
-        remedy="create it with its secrets: quorate fence create ..., or quorate alert create ...; to see its other "
-        "values: quorate history show REVISION",
     ),
     "secret_not_restored": Message(
         "{secret} has no value after the restore",

@@ -17,20 +17,10 @@ PROBLEMS: Final[Messages] = {
         cause="Groups that need the check leave these nodes if another node passes it. Otherwise they keep running.",
         remedy="fix the cause; this shows the result of each node: quorate node check list {check!q}",
     ),
-    "check_in_use": Message(
-        "check {check} is in needs_checks of these groups: {groups}",
-        cause="Without the check, these groups would not leave a failing node any more.",
-        remedy="remove it from each group first, for example: quorate group set {group!q} needs_checks=",
-    ),
     "check_name_form": Message(
         "the name {name} has a space",
         cause="The property `needs_checks` is a list of single words.",
         remedy="use a hyphen instead of the space",
-    ),
-    "check_number_range": Message(
-        "{setting} of a check must be from {minimum} to {maximum}",
-        cause="Every node repeats the check, and groups wait for its result.",
-        remedy="give a number in this range",
     ),
     "check_target_count": Message(
         "a check needs from 1 to {maximum} targets",

@@ -117,11 +117,6 @@ PROBLEMS: Final[Messages] = {
         cause="The agent does not wait until the machine is off. So a group could run on two nodes.",
         remedy="leave this parameter out, or give method=onoff",
     ),
-    "fence_out_of_range": Message(
-        "{setting} is {value}, which is out of range",
-        cause="A setting of a fence device is too small or too large.",
-        remedy="give a value from {minimum} to {maximum}",
-    ),
     "fence_parameter_form": Message(
         "{parameter} is not a valid parameter name",
         cause="The parameters go to the fence agent as lines of the form name=value.",

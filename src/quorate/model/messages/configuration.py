@@ -61,6 +61,13 @@ PROBLEMS: Final[Messages] = {
         "Otherwise delete "
         "the object from one of the files; to give it to this file, set its managed_by to an empty text first",
     ),
+    "reference_unknown": Message(
+        "{field} refers to a {kind} that does not exist: {id}",
+        cause="The record comes from the history or from a backup. The other object was deleted or evicted since, "
+        "or is missing in the backup.",
+        remedy="to revert, first revert the deletion; to restore, correct the value with --correct",
+        status=409,
+    ),
     "resource_type_differs": Message(
         "resource {resource} has type {type}, and the type of a resource cannot be changed",
         cause="The file names another type for a resource that exists.",
@@ -70,5 +77,11 @@ PROBLEMS: Final[Messages] = {
         "secret {secret} of {name} was given, but the file does not name it",
         cause="A secret is set only if its object in the file lists its name under secrets.",
         remedy="add the name under secrets, or leave out the option --secret-file",
+    ),
+    "still_in_use": Message(
+        "{kind} {name} is still in use by {users}",
+        cause="These objects refer to it, and would not work as configured without it.",
+        remedy="first change or delete each of them, for example: {command}",
+        status=409,
     ),
 }

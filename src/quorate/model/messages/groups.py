@@ -327,9 +327,4 @@ PROBLEMS: Final[Messages] = {
         cause="The cluster chooses the node whose replica is the newest, so that as few changes as possible are lost.",
         remedy="leave out `--to`, and move the group afterwards",
     ),
-    "set_in_use": Message(
-        "group set {set} is a dependency of: {dependents}",
-        cause="These groups and group sets start only after the group set is ready.",
-        remedy="remove the dependencies on the group set first",
-    ),
 }

@@ -197,6 +197,11 @@ PROBLEMS: Final[Messages] = {
         cause="The value is secret. Therefore the message does not say what is wrong with it.",
         remedy="give {kind}: {words}",
     ),
+    "setting_required": Message(
+        "{property} is missing: {words}",
+        cause="The property has no default.",
+        remedy="give a value, such as {example}",
+    ),
     "too_many_properties": Message(
         "{given} properties are given, but {owner} has only {known}",
         cause="So many properties are not checked one by one, because the check would take too long.",

@@ -51,12 +51,6 @@ PROBLEMS: Final[Messages] = {
         cause="The name of the file without its ending is the name of the resource type.",
         remedy="give the path of the file with the type, such as ./static_site.py",
     ),
-    "type_in_use": Message(
-        "resource type {type} is in use by {resources}",
-        cause="Without its type, a resource could not start again or fail over.",
-        remedy="delete each resource of this type first: quorate resource delete {first!q}",
-        status=409,
-    ),
     "type_name_form": Message(
         "{name} is not a valid name for a resource type",
         cause="The name of a registered type is also the name of its file on each node.",

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Mapping
-from typing import Any, Final
+from typing import Final
 
 from quorate.model.base import LocalValue, replace
+from quorate.model.common_properties import FENCE_DEVICE_SCHEMA
 from quorate.model.problems import Problem, error, quote_name
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.model.text.amounts import format_amount, parse_amount
@@ -36,7 +37,7 @@ class _NumericSetting(LocalValue):
 
     def text(self, device: NewFenceDevice | FenceDeviceView) -> str:
         """Format this setting of a fence device as users type it."""
-        return format_amount(getattr(device, self.name), self.unit)
+        return format_amount(int(str(device.properties[self.name])), self.unit)
 
 
 _NUMERIC_SETTINGS: Final = (
@@ -49,7 +50,9 @@ _NUMERIC_SETTINGS: Final = (
         "timeout_s", "--call-timeout", "s", "Call timeout", "after this time, a call of the agent has failed"
     ),
 )
-_DEFAULTS: Final = NewFenceDevice(name="", agent="", plugs={})
+_DEFAULTS: Final = NewFenceDevice(
+    name="", plugs={}, properties={one.name: one.default for one in FENCE_DEVICE_SCHEMA.settable}
+)
 
 
 def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
@@ -78,8 +81,9 @@ def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
 def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | None, form: Form) -> Dialog:
     """Return the dialog that changes a fence device, or that creates one if `current` is None."""
     name = current.name if current else form.get("name", "").strip()
-    agent = form.get("agent", current.agent if current else "").strip()
-    action = form.get("action", current.action if current else "")
+    agent, action = (
+        form.get(one, str(current.properties[one]) if current else "").strip() for one in ("agent", "action")
+    )
     typed = {
         node: form.get(FENCE_PLUG_FIELD_PREFIX + node, current.plugs.get(node, "") if current else "").strip()
         for node in nodes
@@ -93,13 +97,16 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
     secrets = {"password": form["password"]} if form.get("password") else {}
     wanted = NewFenceDevice(
         name=name,
-        agent=agent,
         plugs={node: plug for node, plug in typed.items() if plug},
         parameters=parameters,
         secrets=secrets,
-        action="reboot" if action == "reboot" else "off",
+        properties={
+            **{one.name: _DEFAULTS.properties[one.name] for one in _NUMERIC_SETTINGS},
+            **numbers,
+            "agent": agent,
+            "action": "reboot" if action == "reboot" else "off",
+        },
     )
-    wanted = replace(wanted, **dict[str, Any](numbers))
     stored = STORED_SECRET_HINT if current and "password" in current.secrets else "is stored encrypted"
     made = Dialog(
         title="Add a fence device",
@@ -110,8 +117,7 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
         command=_command(
             "create",
             wanted,
-            "--agent",
-            agent or "AGENT",
+            *(() if agent else ("--agent", "AGENT")),
             *_options("--node", wanted.plugs),
             *_changed_options(wanted, _DEFAULTS),
         ),
@@ -160,21 +166,14 @@ def _as_change(made: Dialog, current: FenceDeviceView, wanted: NewFenceDevice) -
             body=FenceDeviceChange(
                 parameters={**dict.fromkeys(removed), **wanted.parameters},
                 secrets=dict(wanted.secrets),
-                agent=wanted.agent,
                 plugs=wanted.plugs,
-                action=wanted.action,
-                level=wanted.level,
-                delay_ms=wanted.delay_ms,
-                retries=wanted.retries,
-                timeout_s=wanted.timeout_s,
+                properties=wanted.properties,
             ),
         ),
         command=_command(
             "set",
-            replace(wanted, action="off"),
-            *(("--agent", wanted.agent) if wanted.agent != current.agent else ()),
+            wanted,
             *(_options("--node", wanted.plugs) if wanted.plugs != current.plugs else ()),
-            *(("--action", wanted.action) if wanted.action != current.action else ()),
             *_changed_options(wanted, current),
             *_options("--set", dict.fromkeys(removed, "")),
         ),
@@ -192,14 +191,20 @@ def _parse_numbers(
         if isinstance(value, int):
             numbers[one.name] = value
         elif text:
-            example = format_amount(getattr(_DEFAULTS, one.name) or 5000, one.unit)
+            example = one.text(_DEFAULTS) if _DEFAULTS.properties[one.name] else format_amount(5000, one.unit)
             problems.append(error("field_form", where=one.name, text=quote_name(text), example=example))
     return texts, numbers, tuple(problems)
 
 
 def _changed_options(wanted: NewFenceDevice, before: NewFenceDevice | FenceDeviceView) -> list[str]:
     differing = (one for one in _NUMERIC_SETTINGS if one.text(wanted) != one.text(before))
-    return [word for one in differing for word in (one.option, one.text(wanted).replace(" ", ""))]
+    words = {
+        f"--{name}": str(new)
+        for name in ("agent", "action")
+        if (new := wanted.properties[name]) not in ("", before.properties[name])
+    }
+    words |= {one.option: one.text(wanted).replace(" ", "") for one in differing}
+    return [word for pair in words.items() for word in pair]
 
 
 def _parse_parameters(text: str) -> tuple[dict[str, str], tuple[Problem, ...]]:
@@ -224,7 +229,6 @@ def _options(option: str, values: Mapping[str, str]) -> list[str]:
 
 
 def _command(verb: str, wanted: NewFenceDevice, *options: str) -> str:
-    action = ("--action", wanted.action) if wanted.action != "off" else ()
     secrets = _options("--secret-file", dict.fromkeys(wanted.secrets, "FILE"))
     parameters = _options("--set", wanted.parameters)
-    return shlex.join(("quorate", "fence", verb, wanted.name or "NAME", *options, *action, *parameters, *secrets))
+    return shlex.join(("quorate", "fence", verb, wanted.name or "NAME", *options, *parameters, *secrets))

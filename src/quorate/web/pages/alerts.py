@@ -3,33 +3,34 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final
 
-from quorate.model.base import LocalValue, replace
-from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
+from quorate.model.base import LocalValue
+from quorate.model.common_properties import ALERT_RECEIVER_SCHEMA
+from quorate.model.resources.properties import PropertyValue
 from quorate.output.alerts import deliveries_text, receiver_target
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema import api
 from quorate.schema.alerts import AlertList, AlertReceiverChange, AlertReceiverView, AlertView, NewAlertReceiver
 from quorate.web.pages.dialog import Dialog, Form, FormField
 
-_MODES: Final[tuple[tuple[AlertMode, str], ...]] = (
+_MODES: Final[tuple[tuple[str, str], ...]] = (
     ("mail", "mail"),
     ("webhook", "a webhook"),
     ("command", "a program on the node that sends the alert"),
 )
-_SEVERITIES: Final[tuple[tuple[AlertSeverity, str], ...]] = (
+_SEVERITIES: Final[tuple[tuple[str, str], ...]] = (
     ("warning", "warnings and errors"),
     ("error", "only errors"),
 )
 _SETTINGS: Final = ("mode", "target", "severity", "server", "user")
-_TARGETS: Final[dict[AlertMode, str]] = {
+_TARGETS: Final[dict[str, str]] = {
     "mail": "Mail address",
     "webhook": "Address of the webhook",
     "command": "Path of the program",
 }
-_SECRETS: Final[dict[AlertMode, tuple[tuple[str, str], ...]]] = {
+_SECRETS: Final[dict[str, tuple[tuple[str, str], ...]]] = {
     "mail": (("password", "Password of the user at the mail server"),),
     "webhook": (("token", "Token for the webhook"), ("url", "Address of the webhook, if it is a secret")),
     "command": (),
@@ -69,77 +70,73 @@ def _row(summary: ClusterSummary, alert: AlertView) -> AlertRow:
 
 def new_receiver_dialog(here: str, form: Form) -> Dialog:
     """Return the dialog that creates an alert receiver."""
-    wanted = _apply_form(form, NewAlertReceiver(name=form.get("name", "").strip(), mode="mail"))
-    target = wanted.target or ("-" if "url" in wanted.secrets else "TARGET")
-    options = _options(wanted, NewAlertReceiver(name="", mode=wanted.mode, target=wanted.target))
-    argv = ("quorate", "alert", "create", wanted.name or "NAME", f"--{wanted.mode}", target, *options)
+    name, defaults = form.get("name", "").strip(), {one.name: one.default for one in ALERT_RECEIVER_SCHEMA.settable}
+    wanted, secrets = _apply_form(form, defaults | {"mode": "mail"})
+    target = wanted["target"] or ("-" if "url" in secrets else "TARGET")
+    options = _options(wanted, defaults | {"mode": wanted["mode"], "target": wanted["target"]}, secrets)
+    argv = ("quorate", "alert", "create", name or "NAME", f"--{wanted['mode']}", target, *options)
     return Dialog(
         title="Add a receiver of alerts",
         name="",
-        request=api.CREATE_ALERT_RECEIVER(body=wanted),
+        request=api.CREATE_ALERT_RECEIVER(body=NewAlertReceiver(name=name, properties={**wanted}, secrets=secrets)),
         url_path=here,
         return_path="/alerts",
         command=shlex.join(argv),
         section="settings",
-        fields=(FormField("name", "Name", wanted.name), *_fields(wanted)),
+        fields=(FormField("name", "Name", name), *_fields(wanted, secrets)),
     )
 
 
 def change_receiver_dialog(here: str, receiver: AlertReceiverView, form: Form) -> Dialog:
     """Return the dialog that changes an alert receiver. An empty secret field keeps the stored secret."""
-    current = NewAlertReceiver(name=receiver.name, **{name: getattr(receiver, name) for name in _SETTINGS})
-    wanted = _apply_form(form, current)
+    wanted, secrets = _apply_form(form, receiver.properties)
     return Dialog(
         title="Change receiver {}",
         name=receiver.name,
         request=api.CHANGE_ALERT_RECEIVER(
             receiver.name,
-            body=AlertReceiverChange(
-                secrets=dict(wanted.secrets), **{name: getattr(wanted, name) for name in _SETTINGS}
-            ),
+            body=AlertReceiverChange(properties={**wanted}, secrets={**secrets}),
         ),
         url_path=here,
         return_path="/alerts",
-        command=shlex.join(("quorate", "alert", "set", receiver.name, *_options(wanted, current))),
+        command=shlex.join(("quorate", "alert", "set", receiver.name, *_options(wanted, receiver.properties, secrets))),
         section="settings",
-        fields=_fields(wanted, receiver.secrets),
+        fields=_fields(wanted, secrets, receiver.secrets),
     )
 
 
-def _apply_form(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
-    mode = next((one for one, _ in _MODES if one == form.get("mode")), current.mode)
-    return replace(
-        current,
-        mode=mode,
-        severity=next((one for one, _ in _SEVERITIES if one == form.get("severity")), current.severity),
-        secrets={name: form[name] for name, _ in _SECRETS[mode] if form.get(name)},
-        **{name: form.get(name, getattr(current, name)).strip() for name in ("target", "server", "user")},
-    )
+def _apply_form(form: Form, current: Mapping[str, PropertyValue]) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the properties and the secrets that the form asks for."""
+    wanted = {name: form.get(name, str(current[name])).strip() for name in _SETTINGS}
+    for name, choices in (("mode", _MODES), ("severity", _SEVERITIES)):
+        wanted[name] = wanted[name] if wanted[name] in dict(choices) else str(current[name])
+    return wanted, {name: form[name] for name, _ in _SECRETS[wanted["mode"]] if form.get(name)}
 
 
-def _options(wanted: NewAlertReceiver, current: NewAlertReceiver) -> Iterator[str]:
-    for name in _SETTINGS:
-        if getattr(wanted, name) != getattr(current, name):
-            yield from ("--mode" if name == "mode" else f"--{name}", getattr(wanted, name) or "-")
-    for name in wanted.secrets:
+def _options(wanted: Mapping[str, str], current: Mapping[str, PropertyValue], secrets: Iterable[str]) -> Iterator[str]:
+    for name, value in wanted.items():
+        yield from (f"--{name}", value or "-") if value != current[name] else ()
+    for name in secrets:
         yield from ("--secret-file", f"{name}=FILE")
 
 
-def _fields(wanted: NewAlertReceiver, stored: Collection[str] = ()) -> tuple[FormField, ...]:
+def _fields(
+    wanted: Mapping[str, str], secrets: Mapping[str, str], stored: Collection[str] = ()
+) -> tuple[FormField, ...]:
     """Return the form fields of an alert receiver. `stored` names the secrets that are already set."""
-    mode, server_hint = wanted.mode, "HOST:PORT; empty: that of the node that sends the alert"
+    mode, server_hint = wanted["mode"], "HOST:PORT; empty: that of the node that sends the alert"
     users = {"mail": "User at the mail server", "command": "User who runs the program"}
     return (
         FormField("mode", "Gets messages by", mode, _MODES),
-        FormField("target", _TARGETS[mode], wanted.target),
-        FormField("severity", "Is told about", wanted.severity, _SEVERITIES),
-        *((FormField("server", "Mail server", wanted.server, hint=server_hint),) if mode == "mail" else ()),
-        *((FormField("user", users[mode], wanted.user),) if mode in users else ()),
+        FormField("target", _TARGETS[mode], wanted["target"]),
+        FormField("severity", "Is told about", wanted["severity"], _SEVERITIES),
+        *((FormField("server", "Mail server", wanted["server"], hint=server_hint),) if mode == "mail" else ()),
+        *((FormField("user", users[mode], wanted["user"]),) if mode in users else ()),
         *(
             FormField(
                 name,
                 words,
-                wanted.secrets.get(name, ""),
+                secrets.get(name, ""),
                 hint=STORED_SECRET_HINT if name in stored else "",
                 is_secret=True,
             )

@@ -9,12 +9,13 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
+from quorate.model.common_properties.parsing import split_list
 from quorate.model.history.changes import ObjectChange
 from quorate.model.resources.node_overrides import OVERRIDE_SEPARATOR, override_node, override_property_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue, format_property_value
 from quorate.model.text.amounts import format_amount
 from quorate.model.text.formatting import capitalize_sentence, humanize_identifier
-from quorate.output.property_value import split_list, value_text
+from quorate.output.property_value import value_text
 from quorate.schema.properties import PropertyView
 
 TRUE_STRINGS: Final = frozenset(("yes", "true", "on", "1"))

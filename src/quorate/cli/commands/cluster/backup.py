@@ -19,7 +19,7 @@ from quorate.cli.session import Session, local_command, print_problem, read_only
 from quorate.cli.terminal import echo, print_page
 from quorate.client.backups import read_valid_backup
 from quorate.model.backup.archive import BackupManifest, BackupRequest
-from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, warning
+from quorate.model.problems import Refused, error, has_errors, quote_name, warning
 from quorate.model.text.formatting import pluralize
 from quorate.node.config.paths import FilePaths
 from quorate.output.page import Page, Section, Table
@@ -91,13 +91,11 @@ def _write(session: Session, target: str, request: BackupRequest, reason: str) -
 
 
 def _check(session: Session, path: Path) -> None:
-    from quorate.control.backup.restore_checks import validate_backup_objects
-    from quorate.control.backup.restore_contents import read_contents
+    from quorate.control.backup.restore_checks import validate_backup
     from quorate.node.daemon.resource_types import InstalledTypes
 
     backup = read_valid_backup(path)
-    problems: list[Problem] = []
-    problems += validate_backup_objects(backup, read_contents(backup, problems), InstalledTypes())
+    problems = validate_backup(backup, InstalledTypes())
     if has_errors(problems):
         raise Refused(problems)
     manifest = backup.manifest

@@ -9,7 +9,7 @@ import click
 
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.secret_files import derive_backup_key, passphrase_options
-from quorate.cli.session import Session, parse_pairs, print_problem, read_only_command
+from quorate.cli.session import Session, parse_pairs, print_problem, read_only_command, reject_empty
 from quorate.cli.terminal import echo
 from quorate.client.backups import read_valid_backup, without_unused_entries
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
@@ -37,6 +37,20 @@ from quorate.schema import api
     metavar="OLD=NEW",
     help="Use node NEW wherever the backup names node OLD. Repeat the option for more nodes.",
 )
+@click.option(
+    "--correct",
+    "corrections",
+    multiple=True,
+    metavar="PLACE=VALUE",
+    help="Replace a value of the backup that is refused. The error names its PLACE. `PLACE=` restores the default.",
+)
+@click.option(
+    "--skip",
+    callback=reject_empty,
+    multiple=True,
+    metavar="KIND/NAME",
+    help="Leave this object as it is in the cluster, for example group/web. Repeat the option for more objects.",
+)
 @passphrase_options
 @click.option(
     "--reason",
@@ -53,6 +67,8 @@ def restore(
     force: bool,
     restore_group_states: bool,
     mapped: tuple[str, ...],
+    corrections: tuple[str, ...],
+    skip: tuple[str, ...],
     pass_phrase_file: str | None,
     ask: bool,
     reason: str,
@@ -80,6 +96,8 @@ def restore(
         force=force,
         restore_group_states=restore_group_states,
         map_nodes=parse_pairs("--map-node", mapped),
+        corrections=parse_pairs("--correct", corrections),
+        skip=skip,
     )
     answer = session.call(api.RESTORE_BACKUP(body=request, reason=reason))
     _print(session, answer)

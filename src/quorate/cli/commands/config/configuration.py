@@ -16,18 +16,16 @@ from quorate.cli.session import (
     ignore_agent_option,
     modifying_command,
     parse_pairs,
+    print_changes,
     print_problem,
     read_only_command,
     refuse_options,
     reject_empty,
     require_argument,
 )
-from quorate.cli.terminal import echo, echo_file_content, print_page
-from quorate.model.history.changes import ObjectChange
+from quorate.cli.terminal import echo, echo_file_content
 from quorate.model.problems import Refused, error, quote_name
 from quorate.model.text.formatting import pluralize
-from quorate.output.changed_objects import changed_object_sections
-from quorate.output.page import Page
 from quorate.schema import api
 from quorate.schema.changes import RenameRequest
 from quorate.schema.configuration import ConfigurationRequest
@@ -39,6 +37,13 @@ LAZY_SUBCOMMANDS = {
     "import": "config.importing:import_",
 }
 """The lazily loaded subcommands, each as `MODULE:FUNCTION`."""
+
+_prune_option = click.option(
+    "--prune",
+    is_flag=True,
+    help="Take the file for the whole configuration: also delete the objects and reset the settings that it omits. "
+    "Objects with the managed_by label of another file stay.",
+)
 
 
 @click.group(cls=PropertyCommandGroup, lazy_subcommands=LAZY_SUBCOMMANDS)
@@ -122,32 +127,32 @@ def export(session: Session, managed_by: str, states: bool) -> None:
     help="Set the secret value NAME of a resource, fence device or alert receiver to the first line of FILE. `-`: "
     "standard input. If NAME is a list, each line is one entry. A resource can be GROUP/RESOURCE.",
 )
+@_prune_option
 @ignore_agent_option
 @modifying_command
-def apply(session: Session, file: str, secrets: tuple[str, ...], ignore_agent: bool) -> None:
+def apply(session: Session, file: str, secrets: tuple[str, ...], prune: bool, ignore_agent: bool) -> None:
     r"""Apply a configuration file to the cluster.
 
     The change is atomic, and `quorate history revert` undoes it as a whole. Groups that are online keep running, unless
     --dry-run shows otherwise. `state: online` starts a group, and `state: offline` stops it. Without a state, a new
     group is offline.
 
-    Objects that are not in the file any more are removed only if they have the managed_by label of this file.
+    Objects that are not in the file any more are removed only if they have its managed_by label, or with --prune.
 
     \b
     Example:
       quorate apply -f cluster.yaml --dry-run
     """
-    request = ConfigurationRequest(text=read_text(file), secrets=_read_secrets(secrets))
+    request = ConfigurationRequest(text=read_text(file), secrets=_read_secrets(secrets), prune=prune)
     changed = session.change(api.APPLY_CONFIGURATION(body=request, ignore_agent=ignore_agent))
-    if not session.as_json:
-        _print_changes(changed.objects)
     session.finish(changed, "the cluster is as in the file")
 
 
 @click.command()
 @_file_option
+@_prune_option
 @read_only_command
-def diff(session: Session, file: str) -> None:
+def diff(session: Session, file: str, prune: bool) -> None:
     r"""Show the differences between the cluster and a configuration file.
 
     The exit status is 0 if there are none, and 7 if the cluster differs from the file.
@@ -156,16 +161,16 @@ def diff(session: Session, file: str) -> None:
     Example:
       quorate diff -f cluster.yaml
     """
-    request = ConfigurationRequest(text=read_text(file))
+    request = ConfigurationRequest(text=read_text(file), prune=prune)
     found = session.call(api.COMPARE_CONFIGURATION(body=request))
     if session.as_json:
         session.print_json(found)
     else:
-        _print_changes(found.objects)
+        print_changes(found.objects)
         for problem in found.problems:
             print_problem(problem)
         if found.unmanaged_groups:
-            echo(f"not in the file, and apply leaves them alone: group {', '.join(found.unmanaged_groups)}")
+            echo(f"not in the file, and only --prune deletes them: group {', '.join(found.unmanaged_groups)}")
         echo(f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences")
     is_different = found.objects or any(problem.code != "name_deprecated" for problem in found.problems)
     sys.exit(ExitStatus.DIFFERENT if is_different else ExitStatus.OK)
@@ -179,8 +184,3 @@ def _read_secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]
             raise Refused([error("pair_form", option="--secret-file", given=quote_name(f"{place}={file}"), form=form)])
         found.setdefault(holder, {})[name] = tuple(read_secret("--secret-file", file))
     return found
-
-
-def _print_changes(objects: tuple[ObjectChange, ...]) -> None:
-    if objects:
-        print_page(Page(tuple(changed_object_sections(objects))))

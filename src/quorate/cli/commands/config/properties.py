@@ -56,9 +56,9 @@ def show(session: Session, kind: str | None, name: str, wsfc: bool) -> None:
 def set_properties(session: Session, words: tuple[str, ...], ignore_agent: bool) -> None:
     r"""Change properties of several objects together.
 
-    To name an object, write CLASS/NAME. Write the new values of its properties after it, as PROPERTY=VALUE. CLASS is
-    node, group, set, resource, network or interface. For the cluster itself, write `cluster` without a name.
-    `PROPERTY=` restores the default. If one value is invalid, nothing is changed.
+    To name an object, write CLASS/NAME. Write the new values of its properties after it, as PROPERTY=VALUE. CLASS
+    is one of those in `quorate config show`. For the cluster itself, write `cluster` without a name. `PROPERTY=`
+    restores the default. If one value is invalid, nothing is changed.
 
     \b
     Example:

@@ -9,10 +9,12 @@ import click
 
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.property_commands import PropertyCommandGroup
+from quorate.cli.property_values import given_options
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret_files, secret_file_option
 from quorate.cli.session import Session, modifying_command, read_only_command, refuse_options, reject_empty
 from quorate.model.problems import Refused, error
+from quorate.model.resources.properties import PropertyValue
 from quorate.schema import api
 from quorate.schema.alerts import (
     AlertReceiverChange,
@@ -72,8 +74,10 @@ def _receiver_options(function: Callable[..., None]) -> Callable[..., None]:
     return function
 
 
-def _dash_to_empty(value: str | None) -> str | None:
-    return "" if value == "-" else value
+def _properties(kinds: tuple[str, ...], **settings: PropertyValue) -> dict[str, PropertyValue]:
+    """Return the given options as properties. `-` clears a text, and the kind `all` clears the list of kinds."""
+    given = given_options(kinds=[] if kinds == ("all",) else kinds, **settings)
+    return {name: "" if value == "-" else value for name, value in given.items()}
 
 
 @alert.command()
@@ -100,17 +104,14 @@ def _dash_to_empty(value: str | None) -> str | None:
 @modifying_command
 def create(
     session: Session,
+    /,
     name: str,
     mail: str | None,
     webhook: str | None,
     command: str | None,
-    severity: str | None,
     kinds: tuple[str, ...],
-    server: str | None,
-    sender: str | None,
-    user: str | None,
-    alive_every_s: int | None,
     secrets: tuple[str, ...],
+    **settings: PropertyValue,
 ) -> None:
     r"""Create an alert receiver.
 
@@ -126,18 +127,8 @@ def create(
     if len(modes) != 1:
         raise Refused([error("alert_mode_missing")])
     ((mode, target),) = modes.items()
-    request = NewAlertReceiver(
-        name=name,
-        mode=mode,  # type: ignore[arg-type]
-        target=_dash_to_empty(target) or "",
-        severity=severity or "warning",  # type: ignore[arg-type]
-        kinds=kinds,
-        server=_dash_to_empty(server) or "",
-        sender=_dash_to_empty(sender) or "",
-        user=_dash_to_empty(user) or "",
-        alive_every_s=alive_every_s or 0,
-        secrets=read_secret_files(secrets),
-    )
+    properties = _properties(kinds, mode=mode, target=target, **settings)
+    request = NewAlertReceiver(name=name, properties=properties, secrets=read_secret_files(secrets))
     session.finish(
         session.change(api.CREATE_ALERT_RECEIVER(body=request)), f"created; try it: quorate alert test {name}"
     )
@@ -159,16 +150,11 @@ def create(
 @modifying_command
 def set_receiver(
     session: Session,
+    /,
     name: str,
-    mode: str | None,
-    target: str | None,
-    severity: str | None,
     kinds: tuple[str, ...],
-    server: str | None,
-    sender: str | None,
-    user: str | None,
-    alive_every_s: int | None,
     secrets: tuple[str, ...],
+    **settings: PropertyValue,
 ) -> None:
     r"""Change an alert receiver.
 
@@ -179,17 +165,7 @@ def set_receiver(
       quorate alert set ops --severity error
       quorate alert set ops --secret-file password=FILE
     """
-    request = AlertReceiverChange(
-        mode=mode,  # type: ignore[arg-type]
-        target=_dash_to_empty(target),
-        severity=severity,  # type: ignore[arg-type]
-        kinds=() if kinds == ("all",) else kinds or None,
-        server=_dash_to_empty(server),
-        sender=_dash_to_empty(sender),
-        user=_dash_to_empty(user),
-        alive_every_s=alive_every_s,
-        secrets=dict(read_secret_files(secrets)),
-    )
+    request = AlertReceiverChange(properties=_properties(kinds, **settings), secrets=dict(read_secret_files(secrets)))
     session.finish(session.change(api.CHANGE_ALERT_RECEIVER(name, body=request)), "changed")
 
 

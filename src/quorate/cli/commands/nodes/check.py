@@ -8,10 +8,12 @@ from typing import Any
 import click
 
 from quorate.cli.property_commands import PropertyCommandGroup
+from quorate.cli.property_values import given_options
 from quorate.cli.quantities import QuantityType
 from quorate.cli.session import Session, modifying_command, read_only_command, reject_empty
 from quorate.schema import api
-from quorate.schema.checks import CheckChange, NewCheck
+from quorate.schema.changes import PropertyChange
+from quorate.schema.checks import NewCheck
 
 
 @click.group(cls=PropertyCommandGroup)
@@ -68,7 +70,7 @@ def create(session: Session, /, name: str, **settings: Any) -> None:  # noqa: AN
       quorate node check create gateway ping://192.0.2.1 ping://192.0.2.2
       quorate node check create storage command:/usr/local/bin/san-ok --user nobody
     """
-    request = NewCheck(name=name, **{own: value for own, value in settings.items() if value is not None})
+    request = NewCheck(name=name, properties=given_options(**settings))
     done = f"created; use it: quorate group set GROUP needs_checks={name}"
     session.finish(session.change(api.CREATE_CHECK(body=request)), done)
 
@@ -92,7 +94,7 @@ def set_check(session: Session, /, name: str, targets: tuple[str, ...], **settin
     Example:
       quorate node check set gateway --interval 1s --failures 5
     """
-    request = CheckChange(targets=targets or None, **settings)
+    request = PropertyChange(properties=given_options(targets=targets, **settings))
     session.finish(session.change(api.CHANGE_CHECK(name, body=request)), "changed")
 
 

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import sys
-from typing import Literal
 
 import click
 
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.property_commands import PropertyCommandGroup
+from quorate.cli.property_values import given_options
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret_files, secret_file_option
 from quorate.cli.session import Session, modifying_command, parse_pairs, read_only_command, reject_empty
 from quorate.model.problems import Refused, error
+from quorate.model.resources.properties import PropertyValue
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.schema import api
 from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice
@@ -106,16 +107,13 @@ def list_devices(session: Session, name: str | None) -> None:
 @modifying_command
 def create(
     session: Session,
+    /,
     name: str,
-    agent: str,
     plugs: tuple[str, ...],
     parameters: tuple[str, ...],
     secrets: tuple[str, ...],
-    action: str,
-    level: int,
-    delay_ms: int,
-    retries: int,
-    call_timeout_s: int,
+    call_timeout_s: int | None,
+    **settings: PropertyValue,
 ) -> None:
     r"""Create a fence device.
 
@@ -130,15 +128,10 @@ def create(
     """
     request = NewFenceDevice(
         name=name,
-        agent=agent,
         plugs=parse_pairs("--node", plugs),
         parameters=_parameters(parameters),
         secrets=read_secret_files(secrets),
-        action="reboot" if action == "reboot" else "off",
-        level=level,
-        delay_ms=delay_ms,
-        retries=retries,
-        timeout_s=call_timeout_s,
+        properties=given_options(timeout_s=call_timeout_s, **settings),
     )
     session.finish(session.change(api.CREATE_FENCE_DEVICE(body=request)), f"created; try it: quorate fence test {name}")
 
@@ -175,16 +168,13 @@ def create(
 @modifying_command
 def set_parameters(
     session: Session,
+    /,
     name: str,
+    plugs: tuple[str, ...],
     parameters: tuple[str, ...],
     secrets: tuple[str, ...],
-    agent: str | None,
-    plugs: tuple[str, ...],
-    action: Literal["off", "reboot"] | None,
-    level: int | None,
-    delay_ms: int | None,
-    retries: int | None,
     call_timeout_s: int | None,
+    **settings: PropertyValue,
 ) -> None:
     r"""Change a fence device.
 
@@ -197,13 +187,8 @@ def set_parameters(
     request = FenceDeviceChange(
         parameters={entry: value or None for entry, value in _parameters(parameters).items()},
         secrets=dict(read_secret_files(secrets)),
-        agent=agent,
         plugs=parse_pairs("--node", plugs) or None,
-        action=action,
-        level=level,
-        delay_ms=delay_ms,
-        retries=retries,
-        timeout_s=call_timeout_s,
+        properties=given_options(timeout_s=call_timeout_s, **settings),
     )
     session.finish(
         session.change(api.CHANGE_FENCE_DEVICE(name, body=request)), f"changed; try it: quorate fence test {name}"

@@ -1,9 +1,9 @@
-"""Validate a resource's synchronous replication settings, and update the node names in them after a rename."""
+"""Validate a resource's synchronous replication settings."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import Final
 
 from quorate.control.execution.group_state import get_group_assignment
 from quorate.control.execution.names import unknown_name_error
@@ -16,13 +16,12 @@ from quorate.core.placement.replicas import (
 )
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.text.formatting import pluralize
 
-PROPERTIES_WITH_NODE_NAMES: Final = ("asynchronous_nodes", "never_primary_nodes")
+_WITH_NODE_NAMES: Final = ("asynchronous_nodes", "never_primary_nodes")
 _COMMIT_DEFAULTS: Final = {"synchronous_standbys": 1, "required_standbys": 0, "asynchronous_nodes": ()}
 _DEFAULTS: Final = {**_COMMIT_DEFAULTS, "never_primary_nodes": ()}
 _DURABILITY_FIELDS: Final = (*_DEFAULTS, "standbys", "possible_owners")
@@ -62,18 +61,24 @@ def _pair_problems(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
 
 
 def durability_problems(
-    view: ClusterView, manifest: Manifest, before: ResourceSpec | None, spec: ResourceSpec
+    view: ClusterView,
+    manifest: Manifest,
+    before: ResourceSpec | None,
+    spec: ResourceSpec,
+    accepted: ResourceSpec | None,
 ) -> list[Problem]:
-    """Validate a resource's synchronous replication settings against the cluster's nodes. Return the problems."""
-    if before is not None and all(getattr(before, name) == getattr(spec, name) for name in _DURABILITY_FIELDS):
+    """Validate a resource's synchronous replication settings against the cluster's nodes. Return the problems.
+
+    The node names in `accepted` may be those of evicted nodes.
+    """
+    is_same = before is not None and all(getattr(before, name) == getattr(spec, name) for name in _DURABILITY_FIELDS)
+    if is_same or not manifest.is_replicated:
         return []
-    problems = durability_setting_conflicts(manifest, spec)
-    if not manifest.is_replicated:
-        return problems
+    problems = list[Problem]()
     names = [known.record.name for known in view.nodes.values()]
-    for field in PROPERTIES_WITH_NODE_NAMES:
-        accepted = {name.casefold() for name in (*names, *getattr(before, field, ()))}  # also of evicted nodes
-        unknown = (name for name in getattr(spec, field) if name.casefold() not in accepted)
+    for field in _WITH_NODE_NAMES:
+        known = {name.casefold() for name in (*names, *getattr(accepted, field, ()))}
+        unknown = (name for name in getattr(spec, field) if name.casefold() not in known)
         problems += [unknown_name_error("node", name, names, f"common.{field}") for name in unknown]
     return problems or list(_node_problems(view, before, spec))
 
@@ -94,14 +99,3 @@ def _node_problems(view: ClusterView, before: ResourceSpec | None, spec: Resourc
         yield warning("fewer_synchronous", where="common.synchronous_standbys", wanted=policy.synchronous, can=can)
     elif missing_standbys(view, spec):
         yield warning("commits_will_wait", where="common.required_standbys", group=group)
-
-
-def specs_after_node_rename(view: ClusterView, previous: str, name: str) -> Iterator[ResourceSpec]:
-    """Yield the updated spec of each resource that refers to a renamed node."""
-    for known in view.resources.values():
-        lists: dict[str, Any] = {
-            field: tuple(name if one.casefold() == previous.casefold() else one for one in getattr(known.record, field))
-            for field in PROPERTIES_WITH_NODE_NAMES
-        }
-        if (changed := replace(known.record, **lists)) != known.record:
-            yield changed

@@ -5,7 +5,10 @@ Only device names are compared here. The nodes detect different names for the sa
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from quorate.control.execution.resource_types import TypeCatalogue
+from quorate.control.rules.base import Plan
 from quorate.core.view.cluster_view import ClusterView
 from quorate.files.mounts import is_network_source
 from quorate.model.problems import Problem, error
@@ -14,23 +17,26 @@ from quorate.model.resources.resource_type import ResourceClass
 from quorate.model.resources.workload import ResourceSpec
 
 
-def disk_conflict_problems(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) -> list[Problem]:
-    """Return a problem for each new disk of this resource that is the quorum disk or belongs to another resource."""
-    current, quorum, found = view.resources.get(spec.id), view.quorum_spec, list[Problem]()
+def disk_conflict_problems(plan: Plan, before: ResourceSpec | None, spec: ResourceSpec) -> Iterator[Problem]:
+    """Yield a problem for each new disk of this resource that is the quorum disk or belongs to another resource."""
+    view, types = plan.wanted, plan.context.types
     for name, disk in _disks(types, spec).items():
-        if current is None or current.record.properties.get(name) != disk:
-            found += disk_in_use_problems(view, types, disk, f"properties.{name}")
-            if (quorum.kind, quorum.path) == ("block_device", disk):
-                found.append(error("disk_of_quorum", where=f"properties.{name}", disk=disk))
-    return found
+        if before is None or before.properties.get(name) != disk:
+            yield from disk_in_use_problems(view, types, disk, f"properties.{name}", without=spec.id)
+            if (view.quorum_spec.kind, view.quorum_spec.path) == ("block_device", disk):
+                yield error("disk_of_quorum", where=f"properties.{name}", disk=disk)
 
 
-def disk_in_use_problems(view: ClusterView, types: TypeCatalogue, disk: str, where: str) -> list[Problem]:
-    """Return a problem for each resource that uses a disk of this name."""
+def disk_in_use_problems(
+    view: ClusterView, types: TypeCatalogue, disk: str, where: str, without: str = ""
+) -> list[Problem]:
+    """Return a problem for each resource that uses a disk of this name, except the one with the id `without`."""
     return [
         error("disk_of_resource", where=where, disk=disk, resource=view.full_name(other.record))
         for other in view.stored_resources.values()
-        if disk in other.record.properties.values() and disk in _disks(types, other.record).values()
+        if other.record.id != without
+        and disk in other.record.stored_properties.values()
+        and disk in _disks(types, other.record).values()
     ]
 
 

@@ -1,4 +1,4 @@
-"""Check the preconditions for creating, starting, stopping or deleting a resource (behaviours 03 §3, §4, §6.1).
+"""Check the preconditions for creating, starting or stopping a resource (behaviours 03 §3, §4, §6.1).
 
 A resource needs valid properties, and the dependencies that its type requires. Some types allow only one resource. A
 type can also lock a running resource, which blocks stops and moves (behaviours 03 §14.1).
@@ -13,9 +13,7 @@ from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import command_to_set_secret, describe_secret
 from quorate.core.eligibility.missing_types import is_type_on_any_node
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model import keys
 from quorate.model.problems import Problem, error
-from quorate.model.records import Guard, unchanged_guard
 from quorate.model.resources.dependency import referenced_resources
 from quorate.model.resources.resource_type import Manifest, RequiredDependency, TypeCharacteristic, check_properties
 from quorate.model.resources.workload import ResourceSpec
@@ -98,31 +96,6 @@ def singleton_problems(view: ClusterView, group: str, manifest: Manifest, *, wit
     else:
         return []
     return [error("single_instance", where="type", scope=scope, type=manifest.name, resource=view.full_name(first))]
-
-
-def deletion_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Problem]:
-    """Return a problem for each resource that cannot be deleted because a node is down.
-
-    Some resource types must clean up on every node when one of their resources is deleted.
-    """
-    down = sorted(known.record.name for node, known in view.nodes.items() if node not in view.authority.up())
-    return [
-        error(
-            "host_node_not_available",
-            where=f"resource.{view.resource_name(resource)}",
-            resource=view.resource_name(resource),
-            nodes=", ".join(down),
-        )
-        for resource in resources
-        if resource.delete_requires_all_nodes and down
-    ]
-
-
-def deletion_guards(view: ClusterView, resources: Iterable[ResourceSpec]) -> list[Guard]:
-    """Return etcd guards that fail if a node goes down. Empty unless the deletion needs all nodes up."""
-    if not any(resource.delete_requires_all_nodes for resource in resources):
-        return []
-    return [unchanged_guard(keys.member_key(node), known) for node, known in sorted(view.authority.members.items())]
 
 
 def required_dependency_names(manifest: Manifest) -> tuple[tuple[str, ...], tuple[str, ...]]:

@@ -13,10 +13,13 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.model.text.formatting import join_names
 
 
-def disks_by_device(view: ClusterView) -> dict[str, ResourceSpec]:
-    """Return all Replicated Disk (DRBD) resources, by the path of the block device that each provides."""
+def disks_by_device(view: ClusterView, without: str = "") -> dict[str, ResourceSpec]:
+    """Return all Replicated Disk (DRBD) resources, by the path of the block device that each provides.
+
+    `without` is the id of a resource to leave out.
+    """
     specs = (known.record for known in view.stored_resources.values())
-    return {_device(spec): spec for spec in specs if spec.type == REPLICATED_DISK_TYPE}
+    return {_device(spec): spec for spec in specs if spec.type == REPLICATED_DISK_TYPE and spec.id != without}
 
 
 def replicated_disk_problems(view: ClusterView, before: ResourceSpec | None, spec: ResourceSpec) -> Iterator[Problem]:
@@ -43,7 +46,7 @@ def _device(spec: ResourceSpec) -> str:
 
 
 def _device_or_port_conflicts(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
-    others = {device: other for device, other in disks_by_device(view).items() if other.id != spec.id}
+    others = disks_by_device(view, without=spec.id)
     device, port = _device(spec), drbd_port(spec.properties)
     if (user := others.get(device)) is not None:
         free = next(minor for minor in range(len(others) + 1) if drbd_device_path(minor) not in others)

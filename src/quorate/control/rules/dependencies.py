@@ -6,11 +6,13 @@ A resource can depend only on resources of its own group. Dependencies and start
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from itertools import pairwise
 
 from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.names import unknown_name_error
+from quorate.control.rules.base import Plan
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, build_capped_problems, error
 from quorate.model.resources.dependency import (
@@ -69,28 +71,21 @@ def resolve_starts_after(
     return tuple(dict.fromkeys(by_name[entry.casefold()] for entry in names if entry.casefold() in by_name))
 
 
-def resource_cycle_problems(
-    view: ClusterView,
-    group: str,
-    resource: str,
-    resource_name: str,
-    expression: DependencyExpression,
-    after: tuple[str, ...],
-) -> list[Problem]:
-    """Return a problem if the dependencies and the start order of a group would form a cycle (behaviours 03 D-4)."""
-    members = view.resources_of.get(group, {})
-    edges = {m.id: (*referenced_resources(m.depends_on), *m.starts_after) for m in members.values()}
-    cycle = find_cycle({**edges, resource: (*referenced_resources(expression), *after)})
-    if not cycle:
-        return []
-    names_of = {member.id: member.name for member in members.values()} | {resource: resource_name}
-    path = " → ".join(names_of.get(entry, entry) for entry in cycle)
-    ordered = any(
-        cycle[i + 1] in (after if at == resource else members[at].starts_after)
-        for i, at in enumerate(cycle[:-1])
-        if at == resource or at in members
-    )
-    return [error("circular_dependency", where="starts_after" if ordered else "depends_on", path=path)]
+def resource_cycle_problems(plan: Plan, spec: ResourceSpec) -> Iterator[Problem]:
+    """Refuse a cycle of dependencies and start order through this resource (behaviours 03 D-4). It is reported once."""
+    members = plan.wanted.resources_of[spec.group]
+
+    def find() -> list[str]:
+        return list(
+            find_cycle({m.id: (*referenced_resources(m.depends_on), *m.starts_after) for m in members.values()})
+        )
+
+    cycle = plan.once(("cycle of resources", spec.group), find)
+    if spec.id in cycle:
+        path = " → ".join(members[entry].name for entry in cycle)
+        is_order = any(later in members[at].starts_after for at, later in pairwise(cycle))
+        cycle.clear()
+        yield error("circular_dependency", where="starts_after" if is_order else "depends_on", path=path)
 
 
 def online_dependency_problems(
