@@ -11,6 +11,7 @@ from in_memory.command_line import CommandLine, command_line
 from in_memory.database_group import DatabaseGroup
 from in_memory.node_in_memory import cluster_spec
 
+from quorate.client import open_cluster
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.database_jobs import (
@@ -21,6 +22,7 @@ from quorate.model.resources.database_jobs import (
 )
 from quorate.model.resources.replication import BackupTimes
 from quorate.model.resources.unmanaged import UnmanagedServer, UnmanagedServersStatus
+from quorate.node.config.paths import FilePaths
 from quorate.wire.host_channel import ControlResponse
 
 BACKUP = DatabaseBackup(name="20261220F", kind="full", ended_s=1.8e9, version="15", timeline=3, size_bytes=5 << 20)
@@ -155,3 +157,12 @@ def test_restore_stops_nothing_in_maintenance_or_beside_an_unmanaged_server(line
 def test_proposed_command_names_the_group(line: CommandLine) -> None:
     line.world.control_answers.append(ControlResponse(0, problem="run `quorate postgresql backup GROUP`"))
     assert "backup db`" in " ".join(line.run("postgresql", "verify", "db", status=2).split())
+
+
+def test_python_client_archives_the_newest_commits_before_it_restores(line: CommandLine) -> None:
+    answer(line, PLAN, PLAN, RESTORED)
+    with open_cluster(str(FilePaths(line.root).daemon_socket)) as cluster:
+        assert cluster.postgresql.backup("db", full=True) == BACKUP
+        assert cluster.postgresql.restore("db", node="node1").found == RESTORED.found
+    jobs = [msgspec.convert(body, DatabaseJobRequest) for _, _, body in line.world.controlled]
+    assert [(job.action, job.must_reach) for job in jobs] == [("backup", None), ("archive", None), ("restore", 7)]
