@@ -127,6 +127,10 @@ def test_file_and_backup_each_bring_back_a_changed_property(nodes: TwoNodes, tmp
             assert len(cluster.diff(text).objects) == 1
             way_back()
             assert cluster.config.export() == text
+        corrections = {"group/mail.properties.priority": "1000"}
+        assert [one.name for one in cluster.restore(backup, corrections=corrections, dry_run=True).items] == ["mail"]
+        cluster.groups.delete("mail")
+        assert cluster.restore(backup, skip=["group/mail"], dry_run=True).items == ()
 
 
 def test_recent_events_end_with_the_newest_one(nodes: TwoNodes) -> None:

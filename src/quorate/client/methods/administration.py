@@ -52,6 +52,8 @@ class Administration(Subject[M]):
         force: bool = False,
         as_they_were: bool = False,
         map_nodes: Mapping[str, str] | None = None,
+        corrections: Mapping[str, str] | None = None,
+        skip: Collection[str] = (),
         dry_run: bool = False,
         reason: str = "",
     ) -> RestoreResult:
@@ -60,6 +62,9 @@ class Administration(Subject[M]):
         Raise Refused if the file is corrupt, if other nodes are up and `yes` is missing, or if a group that changes is
         online. `force` stops such groups, and includes `yes`. They stay offline, except with `as_they_were`.
         `map_nodes` maps names of nodes in the backup to current ones. Without `passphrase`, secrets are not restored.
+
+        `corrections` replaces refused values of the backup. Each key is the `where` of a problem. `skip` names objects
+        that stay as they are, such as `group/web`.
 
         A dry run does not raise for what the restore would refuse: read `problems`.
         """
@@ -75,6 +80,8 @@ class Administration(Subject[M]):
             force=force,
             restore_group_states=as_they_were,
             map_nodes={**(map_nodes or {})},
+            corrections={**(corrections or {})},
+            skip=tuple(skip),
         )
         return await self._connection.send(api.RESTORE_BACKUP(body=request, reason=reason))
 
