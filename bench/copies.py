@@ -50,7 +50,7 @@ def decision_times_ms(groups: int, copies: int) -> Iterator[float]:
     yield 1000 * world.settle()
     assert len(world.view.assignments) == groups * copies
     world.report_online()
-    world.view.all_dirty = True
+    world.dirty.everything = True
     yield 1000 * world.settle()
     world.write(
         [(keys.member_key(7), encode(MemberRecord(node=7, state="down", incarnation="7.a", proof="lease_over")))]

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 
 from figures import exit_status, report, sized
 from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.dirty_groups import DirtyGroups
 from quorate.model import keys
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
@@ -62,20 +63,18 @@ class World:
         # cluster.
         kept = [KeyValue(key, encode(value), 1, 1 + (at > 0)) for at, (key, value) in enumerate(items)]
         self.view.reset(StorePosition(1, 2), kept)
-        self.revision = 2
+        self.revision, self.dirty = 2, DirtyGroups(everything=True)
         self.coordinator = Coordinator(1, self.view, lambda: 1_800_000_000.0)
 
     def write(self, writes: Sequence[tuple[str, bytes | None]]) -> None:
         """Write to the cache, as a watch does."""
         self.revision += 1
         changes = [WatchEvent(key, value, self.revision) for key, value in writes]
-        self.view.apply(StorePosition(1, self.revision), changes)
+        self.dirty.add(self.view.apply(StorePosition(1, self.revision), changes))
 
     def touched(self) -> set[str]:
         """Return the groups that the next step would check."""
-        found = set(self.view.groups) if self.view.all_dirty else self.view.dirty
-        self.view.dirty, self.view.all_dirty = set(), False
-        return found
+        return self.dirty.take(self.view.groups)
 
     def settle(self) -> float:
         """Run steps until nothing is left to decide. Return the seconds that the decisions took."""

@@ -17,6 +17,7 @@ from textual.pilot import Pilot
 from quorate.api.listeners.server import ApiServer
 from quorate.cli.top.app import TopApp
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import GroupStatus, ResourceStatus
@@ -111,8 +112,12 @@ async def test_screen_answers_the_three_questions_and_shows_nodes_groups_and_cha
 
 
 async def test_suspended_group_has_its_cause_in_its_row(line: CommandLine) -> None:
-    line.world.view.suspended_nodes = line.world.view.lapsed_nodes = frozenset({1})
-    line.world.view.suspended_groups = frozenset({line.world.group_id("web")})
+    line.world.view.observed = replace(
+        line.world.view.observed, suspended_nodes=frozenset({1}), lapsed_nodes=frozenset({1})
+    )
+    line.world.view.observed = replace(
+        line.world.view.observed, suspended_groups=frozenset({line.world.group_id("web")})
+    )
     async with person(line) as ann:
         await ann.sees("◆ suspended", "node1 has no lease")
 

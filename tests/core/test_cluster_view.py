@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import pickle
+import re
+from pathlib import Path
 
 import pytest
 
@@ -26,7 +28,6 @@ def test_view_forgets_deleted_keys(prefix: str) -> None:
     for number in range(1000, 1010, 2):
         write(view, f"{prefix}{number}", b"{}", number)
         write(view, f"{prefix}{number}", None, number + 1)
-        view.dirty.clear()
         sizes.add(len(pickle.dumps(view)))
     assert len(sizes) == 1
 
@@ -36,3 +37,13 @@ def test_repeated_change_does_not_bring_a_deleted_key_back() -> None:
     for value, revision in ((b"{}", 1), (None, 2), (b"{}", 1)):
         write(view, keys.INTENT_CLUSTER, value, revision)
     assert view.cluster_intent is None
+
+
+def test_only_the_store_changes_the_cache() -> None:
+    """The daemon replaces `observed` as a whole. `AuthorityView` has three inputs of the lease rules."""
+    assigned = {
+        found
+        for file in (Path(__file__).parents[2] / "src/quorate").rglob("*.py")
+        for found in re.findall(r"view\.([\w.]+)(?:\[.*\])? [|+-]?= ", file.read_text())
+    }
+    assert assigned == {"observed", "authority.barred", "authority.expulsions_left", "authority.stopping"}

@@ -13,7 +13,7 @@ from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import DEFAULT_TIMINGS, WIDE_TIMINGS, Timings
 from quorate.core.incidents.lease_expiry import LEASE_REGAIN_REPORT_DELAY_S, LeaseExpiryTracker, suspension_downtime_s
 from quorate.core.timings.member_timings import is_profile_applied, must_restart_member
-from quorate.core.timings.suspend_limits import suspend_obstacle, update_node_liveness
+from quorate.core.timings.suspend_limits import suspend_obstacle, with_node_liveness
 from quorate.core.timings.timing_advice import max_takeover_delay_s, short_lease_warnings
 from quorate.model import keys
 from quorate.model.cluster.lease_expiry import NODE_PAUSE_RETENTION_S, LeaseExpiryStatus
@@ -86,10 +86,10 @@ def with_groups() -> Cluster:
 
 def test_node_that_hears_a_suspended_node_knows_which_groups_are_frozen() -> None:
     view = with_groups().view
-    update_node_liveness(
+    view.observed = with_node_liveness(
         view, 1, replace(REPORT, heard=(PeerObservation(Peer(2, "2.a"), 1, True, False, False, suspended=True),))
     )
-    assert (set(view.suspended_nodes), set(view.suspended_groups)) == ({2}, {"calm"})
+    assert (set(view.observed.suspended_nodes), set(view.observed.suspended_groups)) == ({2}, {"calm"})
     assert suspend_obstacle(view, "strict") == "the type of resource strict-program does not allow it"
 
 

@@ -214,9 +214,11 @@ class ReaderStage(GroupStage):
         assert self._number(name) == self.node
         self._happens("cut off", name)
         self._cut_off_s = self.cluster.now
-        self.view.lapsed_nodes = self.view.suspended_nodes = frozenset({self.node})
+        self.view.observed = replace(
+            self.view.observed, lapsed_nodes=frozenset({self.node}), suspended_nodes=frozenset({self.node})
+        )
         owned = (group for group, known in self.view.assignments.items() if known.record.owner == self.node)
-        self.view.suspended_groups = frozenset(owned)
+        self.view.observed = replace(self.view.observed, suspended_groups=frozenset(owned))
         return ()
 
     def asked_of_node(self, name: str, what: str) -> Iterable[str]:

@@ -13,6 +13,7 @@ from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffli
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.replication.replica import ReplicaState
 from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.dirty_groups import DirtyGroups
 from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
@@ -102,7 +103,7 @@ class SmallCluster:
     def up(self, node: int) -> None:
         """Let the node take part, with a new incarnation."""
         self._lives[node] = self._lives.get(node, 0) + 1
-        self._group_owners[node] = LocalGroupManager(node, self.view, self.wall_s)
+        self._group_owners[node] = LocalGroupManager(node, self.view, DirtyGroups(), self.wall_s)
         self._member(node, "up")
         self._lead()
 

@@ -17,7 +17,7 @@ from quorate.core.authority.renewal import renew_lease_via_store
 from quorate.core.authority.step_context import CommitRequest, StepContext, power_off_attestation_of
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.model import keys
-from quorate.model.base import decode
+from quorate.model.base import decode, replace
 from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation, SuspicionRecord
 from quorate.model.cluster.topology import HeartbeatPathsStatus
 from quorate.model.records import Put
@@ -131,7 +131,7 @@ async def test_confirm_off_changes_nothing_if_the_node_is_down_and_no_group_wait
 async def test_confirm_off_is_refused_for_a_live_node_behind_a_firewall(world: NodeInMemory) -> None:
     """Such a node is suspected again and again, and clears each suspicion through the store."""
     await suspect(world)
-    world.view.blocked_pairs = frozenset({(1, 3)})
+    world.view.observed = replace(world.view.observed, blocked_pairs=frozenset({(1, 3)}))
     assert await refused(world, off()) == {"node_is_alive"}
-    world.view.blocked_pairs = frozenset()
+    world.view.observed = replace(world.view.observed, blocked_pairs=frozenset())
     assert (await run(world, off())).changed

@@ -8,6 +8,7 @@ from quorate.control.queries.path_problems import admission_blocked_problem, hea
 from quorate.core.explain.remedies import steps_to_bring_node_up
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.cluster.membership import JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.topology import AdapterStatus, HeartbeatPathsStatus, NetworkSpec, NodeAdaptersStatus
@@ -43,7 +44,9 @@ def cluster(
         made.member(node, up=node != joins)
     if joins:
         made.put(keys.join_request_key(joins), JoinRequest(node=joins, incarnation=f"{joins}.b", boot_id="b"))
-    made.view.blocked_pairs = BlockedPairTimers().update(made.view, 0.0, timeout_s=0.0)
+    made.view.observed = replace(
+        made.view.observed, blocked_pairs=BlockedPairTimers().update(made.view, 0.0, timeout_s=0.0)
+    )
     assert not any(
         one.code.startswith("heartbeats_blocked") for one in heartbeat_path_problems(made.view, is_outdated=True)
     )
@@ -76,7 +79,7 @@ def test_lost_node_of_a_large_cluster_does_not_count_as_running_while_the_report
 
 def test_direction_that_was_reported_as_silent_a_moment_ago_is_not_called_working() -> None:
     made = cluster("2 13 2")
-    made.view.blocked_pairs = frozenset({(1, 3)})
+    made.view.observed = replace(made.view.observed, blocked_pairs=frozenset({(1, 3)}))
     assert problem_texts(made) == [
         "node n1 reaches the cluster database, but does not receive the heartbeats of node n3"
     ]
@@ -117,15 +120,15 @@ def test_status_reports_two_machines_that_claim_to_be_the_same_node() -> None:
 def test_network_outage_between_nodes_is_reported_only_if_it_lasts() -> None:
     """A node that has just started or failed is not heard either. The status once reported a closed port then."""
     silence, made = BlockedPairTimers(), cluster("2 1 -", joins=3)
-    made.view.blocked_pairs = silence.update(made.view, 10.0, timeout_s=3.0)
+    made.view.observed = replace(made.view.observed, blocked_pairs=silence.update(made.view, 10.0, timeout_s=3.0))
     assert admission_blocked_problem(made.view, 3) is None
-    made.view.blocked_pairs = silence.update(made.view, 12.9, timeout_s=3.0)
+    made.view.observed = replace(made.view.observed, blocked_pairs=silence.update(made.view, 12.9, timeout_s=3.0))
     assert admission_blocked_problem(made.view, 3) is None
-    made.view.blocked_pairs = silence.update(made.view, 13.0, timeout_s=3.0)
+    made.view.observed = replace(made.view.observed, blocked_pairs=silence.update(made.view, 13.0, timeout_s=3.0))
     assert admission_blocked_problem(made.view, 3) is not None
     made.member(3, incarnation_id="b")
     made.put(keys.node_status_key(3, "paths"), HeartbeatPathsStatus(node=3, incarnation="3.b", heard={"net": (1, 2)}))
-    made.view.blocked_pairs = silence.update(made.view, 14.0, timeout_s=3.0)
+    made.view.observed = replace(made.view.observed, blocked_pairs=silence.update(made.view, 14.0, timeout_s=3.0))
     assert problem_texts(made) == [], "its present life has just begun"
 
 
@@ -135,7 +138,7 @@ def test_voter_counts_as_up_before_its_admission_if_its_etcd_member_works() -> N
     for node in (1, 2, 3):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", votes=1))
     assert made.view.voters_up() == {1, 2}
-    made.view.unadmitted_members = frozenset({3})
+    made.view.observed = replace(made.view.observed, unadmitted_members=frozenset({3}))
     assert made.view.voters_up() == {1, 2, 3}
 
 
@@ -147,7 +150,7 @@ def test_status_explains_why_a_node_that_is_not_heard_cannot_be_admitted() -> No
     assert silent.remedy.startswith(
         "if node n3 is off, start it. If it runs, open UDP port 7401 on node n3 and node n1"
     )
-    made.view.unadmitted_members = frozenset({3})
+    made.view.observed = replace(made.view.observed, unadmitted_members=frozenset({3}))
     alive = admission_blocked_problem(made.view, 3)
     assert alive is not None
     assert alive.remedy.startswith("open UDP port 7401 on node n3 and node n1"), "its member answers, so it runs"

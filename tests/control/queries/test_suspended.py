@@ -14,7 +14,7 @@ from quorate.control.queries.cluster_metrics import cluster_metrics
 from quorate.control.queries.explain import explain_group_view, explain_node_view
 from quorate.control.queries.objects import list_resources
 from quorate.control.queries.status import cluster_status
-from quorate.core.timings.suspend_limits import update_node_liveness
+from quorate.core.timings.suspend_limits import with_node_liveness
 from quorate.model import keys
 from quorate.model.base import replace
 
@@ -30,8 +30,10 @@ async def suspended(world: NodeInMemory) -> NodeInMemory:
         await world.assign(name, owner)
         await run(world, lambda view, context, name=name: start_group(view, name, context))  # type: ignore[misc]
         await world.report_desired_states(name)
-    world.view.suspended_nodes, world.view.suspended_groups = frozenset({2}), frozenset({world.group_id("calm")})
-    world.view.lapsed_nodes = world.view.suspended_nodes
+    world.view.observed = replace(
+        world.view.observed, suspended_nodes=frozenset({2}), suspended_groups=frozenset({world.group_id("calm")})
+    )
+    world.view.observed = replace(world.view.observed, lapsed_nodes=world.view.observed.suspended_nodes)
     return world
 
 
@@ -48,7 +50,9 @@ async def test_status_shows_which_groups_are_frozen_and_which_were_killed(suspen
 
 
 async def test_node_that_has_killed_its_groups_at_their_limit_shows_them_as_offline(suspended: NodeInMemory) -> None:
-    update_node_liveness(suspended.view, 2, dataclasses.replace(REPORT, now=70.0, lapsed_at=9.0))
+    suspended.view.observed = with_node_liveness(
+        suspended.view, 2, dataclasses.replace(REPORT, now=70.0, lapsed_at=9.0)
+    )
     assert [one.state for one in cluster_status(suspended).groups] == ["offline", "offline", "online"]
 
 
@@ -85,7 +89,7 @@ async def test_metrics_do_not_count_the_groups_of_a_suspended_node_as_available(
 async def test_beginning_and_end_of_a_suspension_are_one_event_each(suspended: NodeInMemory) -> None:
     view, before = suspended.view, len(suspended.recent_events(99))
     for nodes in ({2}, {2}, set(), set()):
-        view.suspended_nodes = frozenset(nodes)
+        view.observed = replace(view.observed, suspended_nodes=frozenset(nodes))
         suspended.events.observe(view, suspended.wall_time(), ())
     assert [event.what for event in suspended.recent_events(99)[before:]] == [
         "node2 has no lease, and has suspended 1 group",
@@ -94,6 +98,6 @@ async def test_beginning_and_end_of_a_suspension_are_one_event_each(suspended: N
 
 
 async def test_node_whose_daemon_does_not_come_back_is_an_error(world: NodeInMemory) -> None:
-    world.view.stalled_daemons = (2,)
+    world.view.observed = replace(world.view.observed, stalled_daemons=(2,))
     (found,) = (one for one in cluster_status(world).problems if one.code == "node_daemon_stalled")
     assert (found.severity.value, found.where) == ("error", "node.node2")

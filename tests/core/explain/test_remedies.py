@@ -11,6 +11,7 @@ from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.cluster.membership import JoinRequest, NodeFailureHistory
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.cluster.topology import HeartbeatPathsStatus
@@ -56,7 +57,9 @@ def test_wait_is_proposed_for_a_node_that_is_about_to_be_admitted() -> None:
 
 def test_open_port_is_proposed_for_a_node_whose_heartbeats_are_blocked() -> None:
     cluster = without_third(asks=True)
-    cluster.view.blocked_pairs = BlockedPairTimers().update(cluster.view, 0.0, timeout_s=0.0)
+    cluster.view.observed = replace(
+        cluster.view.observed, blocked_pairs=BlockedPairTimers().update(cluster.view, 0.0, timeout_s=0.0)
+    )
     assert steps(cluster) == ("open UDP port 7401 in the firewalls of node n3 and the other nodes, and between them",)
 
 

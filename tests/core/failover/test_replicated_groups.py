@@ -38,6 +38,7 @@ from quorate.core.replication.replica import (
     RejectOldPrimary,
     ReplicaState,
 )
+from quorate.core.view.dirty_groups import DirtyGroups
 from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import encode, replace
@@ -953,7 +954,7 @@ def test_primary_that_stops_continues_without_a_replica_that_is_lost_meanwhile()
     """A file system on a replicated disk writes when it is unmounted, so its stop would wait for ever."""
     cluster = ReplicatedCluster()
     cluster.run()
-    now, replicas = cluster.view.assignments["g"].record, ReplicaManager(1, cluster.view)
+    now, replicas = cluster.view.assignments["g"].record, ReplicaManager(1, cluster.view, DirtyGroups())
     cluster.put(keys.ASSIGNMENT + "g", replace(now, phase="stop", to=2, number=now.number + 1))
     replicas.on_report("r", replace(cluster.replicas[1], followers={}))
 
@@ -978,7 +979,7 @@ def test_replica_whose_new_base_backup_is_lost_immediately_gets_another_one() ->
     cluster.run()
     cluster.silent.add(3)
     cluster.disconnect(3)
-    replicas, whole = ReplicaManager(3, cluster.view), cluster.replicas[3]
+    replicas, whole = ReplicaManager(3, cluster.view, DirtyGroups()), cluster.replicas[3]
 
     def steps_after(*states: ReplicaState) -> list[type]:
         for state in states:

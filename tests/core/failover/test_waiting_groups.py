@@ -12,6 +12,7 @@ from quorate.core.failover.failback import is_in_failback_window
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.cluster.membership import ClusterFormationRecord, JoinRequest, MemberRecord
 from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, NodeSpec
 from quorate.model.cluster.topology import HeartbeatPathsStatus
@@ -87,7 +88,9 @@ def test_group_does_not_wait_for_a_node_whose_heartbeats_are_blocked() -> None:
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
     cluster.put(keys.node_status_key(1, "paths"), HeartbeatPathsStatus(node=1, incarnation="1.a"))
     assert codes(cluster.decision_result(wall_s=1001.0, joining_since_s={3: 1000.0}).waits) == ["waits_for_node"]
-    cluster.view.blocked_pairs = BlockedPairTimers().update(cluster.view, 0.0, timeout_s=0.0)
+    cluster.view.observed = replace(
+        cluster.view.observed, blocked_pairs=BlockedPairTimers().update(cluster.view, 0.0, timeout_s=0.0)
+    )
     assert cluster.decision_result(wall_s=1001.0, joining_since_s={3: 1000.0}).decisions
 
 

@@ -58,8 +58,8 @@ async def _on_hold(world: NodeInMemory) -> None:
 
 async def _suspended(world: NodeInMemory) -> None:
     await _to_node2(world)
-    world.view.suspended_nodes = world.view.lapsed_nodes = frozenset({2})
-    world.view.suspended_groups = frozenset({world.group_id("web")})
+    world.view.observed = replace(world.view.observed, suspended_nodes=frozenset({2}), lapsed_nodes=frozenset({2}))
+    world.view.observed = replace(world.view.observed, suspended_groups=frozenset({world.group_id("web")}))
 
 
 async def _node_down(world: NodeInMemory) -> None:

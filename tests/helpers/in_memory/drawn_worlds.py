@@ -176,14 +176,13 @@ def run_until_settled(cluster: Cluster, chance: random.Random | None = None) -> 
     coordinator = Coordinator(1, view, lambda: NOW.wall_s)
     history: list[Event] = []
     again: set[str] = set()
-    view.all_dirty = True  # a new coordinator examines all groups
+    cluster.dirty.everything = True  # a new coordinator examines all groups
     idle = 0
     while idle < 2:
         slow = chance if idle == 0 else None
         obeyed = run_owners(cluster, slow)
         history += obeyed
-        touched = set(view.groups) if view.all_dirty else set(view.dirty)
-        view.dirty, view.all_dirty = set(), False
+        touched = cluster.dirty.take(view.groups)
         request, decided, again = coordinator.assign(touched | again)
         before = dict(view.assignments)
         _allowed(view, [one.assignment for one in decided])
@@ -192,7 +191,7 @@ def run_until_settled(cluster: Cluster, chance: random.Random | None = None) -> 
                 assert isinstance(write, Put)
                 cluster.revision += 1
                 change = WatchEvent(write.key, write.value, cluster.revision)
-                view.apply(StorePosition(1, cluster.revision), [change])
+                cluster.dirty.add(view.apply(StorePosition(1, cluster.revision), [change]))
             for one in decided:
                 known = before.get(one.assignment.group)
                 history += assignment_events(known.record if known is not None else None, one.assignment)
@@ -351,7 +350,7 @@ def write_all(cluster: Cluster, writes: Iterable[tuple[str, Value | None]]) -> N
     """Write them in one transaction."""
     cluster.revision += 1
     made = [WatchEvent(key, value, cluster.revision) for key, value in bytes_of(writes)]
-    cluster.view.apply(StorePosition(1, cluster.revision), made)
+    cluster.dirty.add(cluster.view.apply(StorePosition(1, cluster.revision), made))
 
 
 def final_states(view: ClusterView) -> dict[str, tuple[str, int, bool]]:

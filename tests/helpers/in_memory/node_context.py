@@ -52,12 +52,12 @@ class SmallNode:
 
     def know(self, key: str, value: Value) -> None:
         self._revision += 1
-        self.context.view.apply(StorePosition(1, self._revision), [WatchEvent(key, encode(value), self._revision)])
+        self.decisions.on_watch(StorePosition(1, self._revision), [WatchEvent(key, encode(value), self._revision)])
 
     async def follow(self) -> None:
         """Let the cache follow the store, until canceled."""
         async for batch in self.context.store.watch("", after_revision=self.memory.engine.revision):
-            self.context.view.apply(StorePosition(1, batch.position.revision + 1000), batch.changes)
+            self.decisions.on_watch(StorePosition(1, batch.position.revision + 1000), batch.changes)
 
     def member(self, node: int, *, up: bool = True) -> None:
         self.know(keys.member_key(node), MemberRecord(node=node, state="up" if up else "down", incarnation=f"{node}.a"))

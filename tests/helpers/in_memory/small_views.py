@@ -7,6 +7,7 @@ from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
+from quorate.core.view.dirty_groups import DirtyGroups
 from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
@@ -29,6 +30,7 @@ class Cluster:
 
     def __init__(self, nodes: int = 3) -> None:
         self.view = ClusterView()
+        self.dirty = DirtyGroups()
         self.revision = 1
         self.put(keys.COORDINATOR, CoordinatorRecord(node=1, epoch=1))
         for node in range(1, nodes + 1):
@@ -39,7 +41,7 @@ class Cluster:
         """Write one key."""
         self.revision += 1
         change = WatchEvent(key, encode(value), self.revision)
-        self.view.apply(StorePosition(1, self.revision), [change])
+        self.dirty.add(self.view.apply(StorePosition(1, self.revision), [change]))
 
     def member(self, node: int, *, up: bool = True, incarnation_id: str = "a") -> None:
         """Record that a node is up or down."""

@@ -183,7 +183,7 @@ class SimService:
         if self.loop is loop:
             loop.hosts_ready = True
             loop.update_shared_host(ready=True)
-            loop.view.all_dirty = True
+            loop.dirty.everything = True
             loop.on_host_lost(_known_resources(loop) - reported.keys())
             self.step()
 

@@ -226,7 +226,7 @@ async def test_fencing_waits_for_the_end_of_the_lease_if_heartbeats_are_blocked(
     async with world(device("ipmi")) as made:
         target = FenceTarget(3, "3.a", SUSPICION.id)
         assert fencing_delay_s(made.view, target, DEFAULT_TIMINGS) == 2 * DEFAULT_TIMINGS.store_commit_timeout_s
-        made.view.blocked_pairs = frozenset({(1, 3)})
+        made.view.observed = replace(made.view.observed, blocked_pairs=frozenset({(1, 3)}))
         assert fencing_delay_s(made.view, target, DEFAULT_TIMINGS) == DEFAULT_TIMINGS.lease_s
         assert fencing_delay_s(made.view, FenceTarget(3, "3.a", ""), DEFAULT_TIMINGS) == 0.0, "it is down already"
 

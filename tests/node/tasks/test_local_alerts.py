@@ -128,7 +128,7 @@ async def test_node_is_quiet_only_while_two_lower_nodes_can_send(node: Node, why
     node.hears(heard(1), heard(2), heard(4))
     assert await node.sends(60) == []
     node.context.is_coordinator = why == "leads"
-    node.context.view.stalled_daemons = (2,) if why == "stalled" else ()
+    node.context.view.observed = replace(node.context.view.observed, stalled_daemons=(2,) if why == "stalled" else ())
     node.hears(heard(1), heard(2, silent=why == "silent"), heard(4))
     assert await node.sends(5) == ["began"]
 

@@ -94,9 +94,11 @@ class EventDetector:
         return [ClusterEvent("membership_changed", "cluster", data, {"members": names})]
 
     def _describe_suspensions(self, view: ClusterView) -> Iterator[ClusterEvent]:
-        previous, self._suspended = self._suspended, view.suspended_nodes
+        previous, self._suspended = self._suspended, view.observed.suspended_nodes
         for node in sorted(self._suspended - previous):
-            owners = (known.record.owner for group in view.suspended_groups if (known := view.assignments.get(group)))
+            owners = (
+                known.record.owner for group in view.observed.suspended_groups if (known := view.assignments.get(group))
+            )
             count = sum(owner == node for owner in owners)
             data: EventData = {"node": node, "groups": count}
             yield ClusterEvent("node_suspended", node_name(view, node), data, {"frozen": pluralize(count, "group")})

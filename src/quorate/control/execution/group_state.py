@@ -97,8 +97,8 @@ def display_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
     owner = view.authority.members.get(assignment.owner) if assignment is not None else None
     if assignment is None or owner is None:
         return resource_status(view, resource)
-    is_frozen = resource.group in view.suspended_groups
-    if owner.record.state == "up" and assignment.owner in view.lapsed_nodes and not is_frozen:
+    is_frozen = resource.group in view.observed.suspended_groups
+    if owner.record.state == "up" and assignment.owner in view.observed.lapsed_nodes and not is_frozen:
         return ResourceStatus(state="offline", detail="its owner has no lease")
     if owner.record.state == "up" and owner.record.incarnation == assignment.incarnation:
         status = resource_status(view, resource)
@@ -116,7 +116,11 @@ def display_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
 def state_of_resource(view: ClusterView, resource: ResourceSpec) -> DisplayResourceState:
     """Return the state of a resource for display."""
     state = display_state(display_status(view, resource).working_state)
-    return "suspended" if resource.group in view.suspended_groups and state not in {"offline", "failed"} else state
+    return (
+        "suspended"
+        if resource.group in view.observed.suspended_groups and state not in {"offline", "failed"}
+        else state
+    )
 
 
 def state_of_group(view: ClusterView, group: str) -> GroupState:
@@ -140,7 +144,7 @@ def state_of_group(view: ClusterView, group: str) -> GroupState:
     ]
     counting = [state for state, is_failure_ignored in states if not (is_failure_ignored and state in STOPPED_STATES)]
     found = group_state(counting or [state for state, _ in states] or ["offline"])
-    if group in view.suspended_groups and found not in {"offline", "failed"}:
+    if group in view.observed.suspended_groups and found not in {"offline", "failed"}:
         return "suspended"
     on_hold = assignment is not None and assignment.phase == "hold" and should_group_be_online(intent)
     return "on_hold" if found == "offline" and on_hold else found

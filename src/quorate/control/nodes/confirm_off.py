@@ -82,7 +82,7 @@ def _alive_problems(
 
 def _is_up_without_heartbeats(view: ClusterView, node: int) -> bool:
     """Return True if the node is known to be alive, although some peer receives no heartbeats from it."""
-    return node not in possibly_down_nodes(view) and any(sender == node for _, sender in view.blocked_pairs)
+    return node not in possibly_down_nodes(view) and any(sender == node for _, sender in view.observed.blocked_pairs)
 
 
 def _receives_heartbeats(view: ClusterView, receiver: int, sender: int) -> bool:

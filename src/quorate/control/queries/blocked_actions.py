@@ -113,13 +113,13 @@ def fence_secret_warnings(view: ClusterView) -> list[Problem]:
 
 def stuck_node_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each node that cannot rejoin, because some of its resources do not stop."""
-    names = (node_name(view, node) for node in sorted(view.ending_nodes))
+    names = (node_name(view, node) for node in sorted(view.observed.ending_nodes))
     return [error("node_cannot_stop_resources", where=f"node.{name}", node=name) for name in names]
 
 
 def stalled_daemon_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each node that keeps its lease while its daemon is stalled."""
-    names = (node_name(view, node) for node in sorted(view.authority.up().keys() & set(view.stalled_daemons)))
+    names = (node_name(view, node) for node in sorted(view.authority.up().keys() & set(view.observed.stalled_daemons)))
     return [error("node_daemon_stalled", where=f"node.{name}", node=name) for name in names]
 
 

@@ -53,8 +53,8 @@ def cluster_metrics(context: ReadContext, reachable: frozenset[int], *, has_leas
     if has_lease:
         yield from _replica_metrics(view)
         yield _checks(view)
-    if has_lease or view.suspended_nodes:
-        yield from _states(context, None if has_lease else view.suspended_nodes)
+    if has_lease or view.observed.suspended_nodes:
+        yield from _states(context, None if has_lease else view.observed.suspended_nodes)
 
 
 def _quorum_metrics(context: ReadContext, reachable: frozenset[int]) -> Iterator[Metric]:
@@ -106,7 +106,7 @@ def _availability(view: ClusterView, wall_s: float, *, has_lease: bool) -> Metri
         cause = interruption_cause(view, group, wall_s)
         if cause not in EXCLUDED_DOWNTIME_CAUSES:
             assignment = get_group_assignment(view, group)
-            is_suspended = assignment is not None and assignment.owner in view.lapsed_nodes
+            is_suspended = assignment is not None and assignment.owner in view.observed.lapsed_nodes
             found.add_metric((known.record.name,), cause is None and has_lease and not is_suspended)
     return found
 

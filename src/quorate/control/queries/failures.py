@@ -182,7 +182,7 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
         ]
     if group.state == "suspended":
         return [error("group_suspended", where=where, group=group.name, node=group.owner)]
-    if (assigned := view.assignments.get(group.id)) is not None and assigned.record.owner in view.lapsed_nodes:
+    if (assigned := view.assignments.get(group.id)) is not None and assigned.record.owner in view.observed.lapsed_nodes:
         return [
             error("group_not_online", where=where, group=group.name, state="offline", why=": its node has no lease")
         ]

@@ -74,12 +74,14 @@ def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
         if quarantine_of(view, node, wall_s) is not None and not is_quarantine_overridden(view, node, wall_s):
             return "in_quarantine"
         return "joining" if node in view.authority.joins else "down"
-    if node in view.suspended_nodes:
+    if node in view.observed.suspended_nodes:
         return "suspended"
     intent = view.node_intent(node)
     if intent.stopping:
         return "stopping"
-    if node in view.lapsed_nodes and node not in possibly_down_nodes(view):  # there, *down* would promise a takeover
+    if node in view.observed.lapsed_nodes and node not in possibly_down_nodes(
+        view
+    ):  # there, *down* would promise a takeover
         return "joining" if node in view.authority.joins else "down"
     if intent.drain and _owns_groups(view, node):
         return "draining"

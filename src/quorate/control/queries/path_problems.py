@@ -42,7 +42,7 @@ def admission_blocked_problem(view: ClusterView, node: int) -> Problem | None:
     where, other = f"node.{name}", node_name(view, leader)
     if node in one_way_peers(view, leader):
         return error("joining_node_hears_nothing", where=where, node=name, coordinator=other, port=port)
-    if node in view.unadmitted_members:
+    if node in view.observed.unadmitted_members:
         return error("joining_node_not_heard", where=where, node=name, coordinator=other, port=port)
     # The node's admission request stays in the store even if the node dies.
     return error("joining_node_unreachable", where=where, node=name, coordinator=other, port=port)
@@ -50,7 +50,7 @@ def admission_blocked_problem(view: ClusterView, node: int) -> Problem | None:
 
 def _blocked_heartbeat_problems(view: ClusterView) -> list[Problem]:
     dead, up, reported = possibly_down_nodes(view), len(view.authority.up()), find_blocked_pairs(view)
-    pairs = {pair for pair in reported & view.blocked_pairs if dead.isdisjoint(pair)}
+    pairs = {pair for pair in reported & view.observed.blocked_pairs if dead.isdisjoint(pair)}
     if up > 2 and len(pairs) == up * (up - 1):
         ports = sorted({known.record.heartbeat_port for known in view.nodes.values()})
         return [error("heartbeats_blocked_everywhere", where="cluster", ports=", ".join(map(str, ports)))]

@@ -253,7 +253,7 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
     """Return a problem that says why a node is not up, or nothing if another status check reports the cause."""
     if blocked := admission_blocked_problem(view, node):
         return [blocked]
-    if is_admission_refused(view, node, wall_s) or node in view.ending_nodes:
+    if is_admission_refused(view, node, wall_s) or node in view.observed.ending_nodes:
         return []
     name, steps = node_name(view, node), "; ".join(steps_to_bring_node_up(view, node, wall_s))
     if node in view.authority.joins:

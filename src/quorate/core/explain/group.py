@@ -238,7 +238,7 @@ def _steps_to_leave(placement_state: PlacementState, group: GroupSpec, assignmen
 
 
 def _suspension_sentence(view: ClusterView, group: GroupSpec) -> str:
-    if group.id in view.suspended_groups:
+    if group.id in view.observed.suspended_groups:
         return (
             "it resumes when its node has a lease again; it is killed if another node takes it over, or after "
             f"{group.suspend_timeout_s} s (suspend_timeout_s)"
@@ -284,10 +284,10 @@ def _obstacles(
     if member is None or member.record.state != "up":
         _explain_down_owner(placement_state, group, assignment, sentences, remedies)
         return sentences, remedies
-    if assignment.owner in view.lapsed_nodes:
+    if assignment.owner in view.observed.lapsed_nodes:
         sentences.append(f"its node {owner} has no lease")
         sentences.append(_suspension_sentence(view, group))
-        if assignment.owner in view.ending_nodes:
+        if assignment.owner in view.observed.ending_nodes:
             remedies += steps_to_bring_node_up(view, assignment.owner, placement_state.wall_s)
         return sentences, [*remedies, "repair the networks, or start the other nodes"]
     if member.record.suspicion is not None and not member.record.suspicion.must_leave:
@@ -329,7 +329,7 @@ def _explain_down_owner(
         sentences[-1] += f", and the group requires the proof {waits.required_proof_level!r} that it has stopped there"
         sentences.append(f"all that is known about {owner}: {proof_sentence(waits.proof)}")
         remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
-        is_ending = assignment.owner in view.ending_nodes
+        is_ending = assignment.owner in view.observed.ending_nodes
         remedies.append(f"or reboot {owner}: systemctl reboot" if is_ending else f"or start {owner} again")
 
 

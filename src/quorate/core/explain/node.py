@@ -172,7 +172,7 @@ def _explain_node_state(view: ClusterView, node: int, decision_time: DecisionTim
             sentences.append(
                 "the quorum or a group needs the node, so the cluster admits it in spite of the quarantine"
             )
-    if node not in view.authority.up() or node in view.suspended_nodes:
+    if node not in view.authority.up() or node in view.observed.suspended_nodes:
         sentences += ["it is being evicted"] if node_intent.eviction is not None else []
         sentences += ["it is also paused"] if node_intent.paused else []
     if (node_intent.drain or node_intent.paused) and not node_intent.stopping and node_intent.eviction is None:
@@ -182,7 +182,7 @@ def _explain_node_state(view: ClusterView, node: int, decision_time: DecisionTim
         sentences.append(f"{node_intent.maintenance.author} has set it to maintenance{why}")
         remedies.append(f"when the work is done: quorate node maintenance {name} --off")
     coordinator = view.authority.coordinator
-    if coordinator is not None and coordinator.record.node == node and node not in view.suspended_nodes:
+    if coordinator is not None and coordinator.record.node == node and node not in view.observed.suspended_nodes:
         sentences.append("it is the coordinator of the cluster")
     return sentences, remedies
 
@@ -203,7 +203,10 @@ def _state_text(view: ClusterView, node: int, decision_time: DecisionTime) -> st
     has_groups = any(known.record.owner == node for group, known in view.assignments.items() if group in view.groups)
     at = decision_time.when(intent.requested_at_s)
     for holds, text in (
-        (node in view.suspended_nodes, "is suspended: it has no lease, and runs no resources until it gets one again"),
+        (
+            node in view.observed.suspended_nodes,
+            "is suspended: it has no lease, and runs no resources until it gets one again",
+        ),
         (intent.eviction is not None, "is being evicted: its groups move away first, then the cluster removes it"),
         (intent.stopping, "is stopping: its groups move away first"),
         (bool(intent.drain) and has_groups, f"is draining, as requested{at}"),

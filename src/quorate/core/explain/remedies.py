@@ -66,7 +66,7 @@ def is_running_non_member(view: ClusterView, node: int) -> bool:
 def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple[str, ...]:
     """Return the commands and actions, in order, with which an administrator brings a down node back."""
     name, join_request, steps = node_name(view, node), view.authority.joins.get(node), list[str]()
-    if node in view.ending_nodes:
+    if node in view.observed.ending_nodes:
         return (f"a resource does not stop there; reboot {with_node_prefix(name)}: systemctl reboot",)
     if not is_running_non_member(view, node):
         steps.append(f"start {with_node_prefix(name)} on its machine: systemctl start quorate")

@@ -104,7 +104,7 @@ def _explain_state(
     if not view.owner_is_up(current):
         sentences.append(f"its group has lost its node {node_name(view, current.owner)}")
         remedies.append(f"see what the group waits for: quorate explain group {shlex.quote(group)}")
-    elif current.owner in view.lapsed_nodes:
+    elif current.owner in view.observed.lapsed_nodes:
         sentences.append("its node has no lease")
     elif state is None:
         sentences.append(f"{node_name(view, current.owner)} has not reported its state yet")

@@ -67,7 +67,7 @@ def _may_be_lost_too(
     """
     view = placement_state.view
     owner = view.authority.members.get(current.owner)
-    if node not in view.silent_nodes or owner is None or required_proof_level(view, group.id) == "lease":
+    if node not in view.observed.silent_nodes or owner is None or required_proof_level(view, group.id) == "lease":
         return False
     longest_s = MAX_SUSPICION_DELAY_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
     return time.wall_s < time.clamp_to_past(owner.record.at_s) + longest_s

@@ -85,7 +85,7 @@ def fencing_delay_s(view: ClusterView, target: FenceTarget, timings: Timings) ->
     """
     if not target.suspicion:
         return 0.0
-    blocked_pairs = any(node == target.node for _, node in view.blocked_pairs)
+    blocked_pairs = any(node == target.node for _, node in view.observed.blocked_pairs)
     return timings.lease_s if blocked_pairs else 2 * timings.store_commit_timeout_s
 
 

@@ -147,6 +147,7 @@ class _Simulation:
         self.view = view
         # new records need a revision that is later than the revisions of the change
         self.view.apply(StorePosition(view.position.generation, view.position.revision + 1), ())
+        self._dirty = set[str]()
         self.decision_time = decision_time
         self.steps: list[ForecastStep] = []
         self.waits: dict[str, tuple[Reason, ...]] = {}
@@ -159,8 +160,7 @@ class _Simulation:
         due = set(view.groups)
         self._declare_down_confirmed()
         self._execute_assignments(due)
-        view.dirty.clear()
-        view.all_dirty = False
+        self._dirty.clear()
         settled = not leads
         self.decided = leads
         for _ in range(MAX_SIMULATION_ROUNDS if leads else 0):
@@ -181,9 +181,9 @@ class _Simulation:
                 self._add_delays(decision)
             self._write(change for decision in batch.decisions for change in self._writes_for(decision))
             self._execute_assignments({decision.assignment.group for decision in batch.decisions})
-            due = set(batch.postponed) | view.dirty | {group for group, waits in self.waits.items() if waits}
+            due = set(batch.postponed) | self._dirty | {group for group, waits in self.waits.items() if waits}
             due |= view.groups_affected_by(due)
-            view.dirty.clear()
+            self._dirty.clear()
         if leases_expire:
             self._stop_nodes(sorted(view.authority.up()), "ended")
         unserved = tuple(
@@ -331,4 +331,4 @@ class _Simulation:
         revision = self.view.position.revision + 1
         made = [WatchEvent(key, None if value is None else encode(value), revision) for key, value in records]
         if made:
-            self.view.apply(StorePosition(self.view.position.generation, revision), made)
+            self._dirty |= self.view.apply(StorePosition(self.view.position.generation, revision), made).ids

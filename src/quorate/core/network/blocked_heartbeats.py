@@ -65,7 +65,8 @@ def is_blocked_from_joining(view: ClusterView, node: int) -> bool:
     """Return True if the node asks to join, but its heartbeats with the coordinator are persistently blocked."""
     coordinator = view.authority.coordinator
     return (
-        coordinator is not None and (coordinator.record.node, node) in find_blocked_joiners(view) & view.blocked_pairs
+        coordinator is not None
+        and (coordinator.record.node, node) in find_blocked_joiners(view) & view.observed.blocked_pairs
     )
 
 

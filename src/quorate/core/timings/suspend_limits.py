@@ -14,6 +14,8 @@ from quorate.core.fencing.required_proof import required_proof_level
 from quorate.core.network.blocked_heartbeats import possibly_down_nodes
 from quorate.core.placement.replicas import has_replica
 from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.observations import Observations
+from quorate.model.base import replace
 
 SELF_FENCING_OVERDUE_AFTER_S: Final = 2.0
 
@@ -28,8 +30,8 @@ def suspend_obstacle(view: ClusterView, group: str) -> str:
     return next((f"the type of resource {spec.name} does not allow it" for spec in refusing), "")
 
 
-def update_node_liveness(view: ClusterView, node: int, report: SentinelReport) -> None:
-    """Update `view` with the nodes that are frozen, unreachable or without a lease, according to `report`."""
+def with_node_liveness(view: ClusterView, node: int, report: SentinelReport) -> Observations:
+    """Return the observations with the nodes that `report` shows as frozen, unreachable or without a lease."""
     others = frozenset(one.peer.node for one in report.heard if one.suspended and not one.silent)
     groups = set(report.suspended or ())
     if groups:  # a node also freezes its standby replicas
@@ -37,11 +39,15 @@ def update_node_liveness(view: ClusterView, node: int, report: SentinelReport) -
     if others:
         owned = (group for group, known in view.assignments.items() if known.record.owner in others)
         groups.update(group for group in owned if group in view.groups and not suspend_obstacle(view, group))
-    view.suspended_nodes = others if report.suspended is None else others | {node}
-    view.lapsed_nodes = view.suspended_nodes | _nodes_without_lease(view, node, report)
-    view.silent_nodes = _unreachable_nodes(view, node, report)
-    view.ending_nodes = _stuck_stopping_nodes(view, node, report)
-    view.suspended_groups = frozenset(groups)
+    suspended = others if report.suspended is None else others | {node}
+    return replace(
+        view.observed,
+        suspended_nodes=suspended,
+        lapsed_nodes=suspended | _nodes_without_lease(view, node, report),
+        silent_nodes=_unreachable_nodes(view, node, report),
+        ending_nodes=_stuck_stopping_nodes(view, node, report),
+        suspended_groups=frozenset(groups),
+    )
 
 
 class SuspendLimitTracker:

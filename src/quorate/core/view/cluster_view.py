@@ -1,6 +1,6 @@
 """Cache the whole cluster database in the daemon's memory, kept current by an etcd watch (design §5).
 
-The cache has one table for each kind of object. `apply` decodes only the records that changed, and marks the groups
+The cache has one table for each kind of object. `apply` decodes only the records that changed, and returns the groups
 whose placement must be re-evaluated. The records about membership and leases are in `ClusterView.authority`.
 """
 
@@ -10,6 +10,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Any, Final, TypeVar
 
 from quorate.core.authority.authority_view import AuthorityView, Versioned
+from quorate.core.view.dirty_groups import DirtyGroups
+from quorate.core.view.observations import Observations
 from quorate.core.view.occupancy import NodeLoadTracker, current_allocation
 from quorate.model import keys
 from quorate.model.backup.archive import BackupStatus
@@ -215,27 +217,13 @@ class ClusterView:
         self.key_statuses: dict[int, Versioned[KeyRotationProgress]] = {}
         """What each node reports about its keys, by node; `QUORUM_RESOURCE_VOTER_ID` stands for a witness host."""
         self.witnesses: dict[str, Versioned[EnrolledWitness]] = {}
-        self.unadmitted_members: frozenset[int] = frozenset()
-        """Nodes that have not joined, but whose etcd members work. Set by the daemon, not read from etcd."""
-        self.blocked_pairs: frozenset[tuple[int, int]] = frozenset()
-        """Pairs (receiver, sender) whose heartbeats have long been missing. Set by the daemon, not read from etcd."""
-        self.suspended_nodes: frozenset[int] = frozenset()
-        self.suspended_groups: frozenset[str] = frozenset()
-        """Nodes whose lease has expired but may return, and their frozen groups. From heartbeats; for display only."""
-        self.lapsed_nodes: frozenset[int] = frozenset()
-        """The suspended nodes, and the other nodes that have no lease although their records say up."""
-        self.silent_nodes: frozenset[int] = frozenset()
-        """Other nodes that are recorded as up, but whose heartbeats are missing. Safety does not depend on this."""
-        self.stalled_daemons: tuple[int, ...] = ()
-        """The other nodes whose heartbeats say that their daemon has made no progress for a long time."""
-        self.ending_nodes: frozenset[int] = frozenset()
-        """Nodes that have lost their lease and are stuck stopping their resources."""
+        self.observed = Observations()
+        """The latest of what this node knows without the store. Its daemon replaces the value as a whole."""
         self.corrupt: dict[str, str] = {}
         self.readers: dict[str, str] = {}
         """For each group whose clients read from replicas: the name of the group with the replicas, in lower case."""
-        self.dirty: set[str] = set()
-        """Groups that the coordinator must re-evaluate because something changed. The coordinator clears the set."""
-        self.all_dirty = True
+        self._affected = DirtyGroups()
+        """Collects the result of `apply` while it runs."""
         self._revisions: dict[str, int] = {}
         self._complete_revision = 0
         """Replaces the revisions of deleted keys: an event up to this revision is ignored as a duplicate."""
@@ -266,13 +254,13 @@ class ClusterView:
         self.cluster_certificate = self.fault_domains = self.last_assigned = self.last_specified = None
         self._complete_revision = 0
         self.occupancy.clear()
-        self.all_dirty = True
         self.authority.reset(position, kept)
         for item in kept:
             self._update_key(item.key, item.value, item.mod_revision)
+        self._affected.take(())
 
-    def apply(self, position: StorePosition, changes: Iterable[WatchEvent]) -> None:
-        """Apply watch events from the store."""
+    def apply(self, position: StorePosition, changes: Iterable[WatchEvent]) -> DirtyGroups:
+        """Apply watch events from the store. Return the groups whose placement they can affect."""
         kept = list(changes)
         self.authority.apply(position, kept)
         for change in kept:
@@ -281,6 +269,8 @@ class ClusterView:
                 del self._revisions[change.key]
                 self.corrupt.pop(change.key, None)
                 self._complete_revision = max(self._complete_revision, change.mod_revision - 1)
+        affected, self._affected = self._affected, DirtyGroups()
+        return affected
 
     def copy_with_writes(self, writes: Iterable[tuple[str, bytes | None]]) -> ClusterView:
         """Return a copy of this view with `writes` applied, for what-if calculations.
@@ -291,10 +281,8 @@ class ClusterView:
         for name, content in vars(self).items():
             if isinstance(content, dict):
                 content = content.copy()  # nested tables are copy-on-write
-            elif isinstance(content, set):
-                content = set(content)
             setattr(made, name, content)
-        made.authority = self.authority.copy()
+        made._affected, made.authority = DirtyGroups(), self.authority.copy()
         made.occupancy = self.occupancy.copy()
         made.apply_writes(writes)
         return made
@@ -305,6 +293,7 @@ class ClusterView:
             revision = max(self.position.revision, self._revisions.get(key, 0)) + 1
             self.authority.update_key(key, value, revision)
             self._update_key(key, value, revision)
+        self._affected.take(())
 
     def _update_key(self, key: str, value: bytes | None, revision: int) -> None:
         if revision <= self._revisions.get(key, self._complete_revision) or not key.startswith(keys.CACHED_PREFIXES):
@@ -351,7 +340,7 @@ class ClusterView:
             case _:
                 pass
         if prefix in _TOUCH_ALL:
-            self.all_dirty = True
+            self._affected.everything = True
 
     def _store_status(self, name: str, record: _Record) -> None:
         node, _, rest = name.partition("/")
@@ -359,7 +348,7 @@ class ClusterView:
             group = rest.removeprefix("group/")
             record.put(self.facts, (int(node), group), GroupStatus)
             _replace_entry(self._statuses_of, group, int(node), self.facts.get((int(node), group)))
-            self.dirty.add(group)
+            self._affected.ids.add(group)
             if (known := self.assignments.get(group)) is not None and known.record.phase != "run":
                 self._update_occupancy(group)
         elif rest.startswith("replica/"):
@@ -368,11 +357,11 @@ class ClusterView:
             self._touch_group_of(resource)
         elif rest.startswith("check/"):
             _replace_entry(self.check_reports, rest.removeprefix("check/"), int(node), record.read(CheckReport))
-            self.dirty.update(group for group, known in self.groups.items() if known.record.needs_checks)
+            self._affected.ids.update(group for group, known in self.groups.items() if known.record.needs_checks)
         elif rest in _STATUS_TABLES:
             _STATUS_TABLES[rest](self, node, record)
             if rest in {"units", "servers", "types"}:
-                self.all_dirty = True
+                self._affected.everything = True
 
     def _store_singleton(self, record: _Record) -> None:
         match record.key:
@@ -408,7 +397,7 @@ class ClusterView:
             _replace_entry(self.instances, strip_instance_suffix(group), at, None if record.value is None else group)
             self._derive_instance(group)
         self._update_occupancy(group)
-        self.dirty.add(group)
+        self._affected.ids.add(group)
 
     def _store_node(self, node: int, record: _Record) -> None:
         record.put(self.nodes, node, NodeSpec)
@@ -420,7 +409,7 @@ class ClusterView:
     def _store_group(self, group: str, known: Versioned[GroupSpec] | None) -> None:
         if (previous := self.stored_groups.get(group)) is not None and previous.record.is_cloned:
             self.cloned_groups = {name: spec for name, spec in self.cloned_groups.items() if spec.id != group}
-            self.dirty.update(self.clone_dependents)
+            self._affected.ids.update(self.clone_dependents)
         self.clone_dependents.pop(group, None)
         if known is None:
             self.groups.pop(group, None)
@@ -440,7 +429,7 @@ class ClusterView:
     def _group_changed(self, group: str) -> None:
         self._derive_instances(group)
         self._update_occupancy(group)
-        self.dirty.add(group)
+        self._affected.ids.add(group)
 
     def _derive_instances(self, group: str) -> None:
         for instance in self.instances.get(group, {}).values():
@@ -465,11 +454,11 @@ class ClusterView:
                 made = members[instance_id(spec.id, node)] = instance_resource_spec(spec, node)
                 self.resources[made.id] = Versioned(made, self.resources[spec.id].revision)
         self._update_occupancy(instance)
-        self.dirty.add(instance)
+        self._affected.ids.add(instance)
 
     def _touch_group_of(self, resource: str) -> None:
         if (known := self.resources.get(resource)) is not None:
-            self.dirty.add(known.record.group)
+            self._affected.ids.add(known.record.group)
 
     def _update_occupancy(self, group: str) -> None:
         spec, assignment = self.groups.get(group), self.assignments.get(group)
@@ -493,14 +482,14 @@ class ClusterView:
             del self.stored_resources[resource]
             _replace_entry(self.resources_of, previous.record.group, resource, None)
             self._name_counts[previous.record.name.casefold()] -= 1
-            self.dirty.add(previous.record.group)
+            self._affected.ids.add(previous.record.group)
             self._derive_instances(previous.record.group)
         if (known := record.read(ResourceSpec)) is not None:
             spec = known.record
             self.resources[resource] = self.stored_resources[resource] = known
             _replace_entry(self.resources_of, spec.group, resource, spec)
             self._name_counts[spec.name.casefold()] = self._name_counts.get(spec.name.casefold(), 0) + 1
-            self.dirty.add(spec.group)
+            self._affected.ids.add(spec.group)
             self._derive_instances(spec.group)
 
     # ---------------------------------------------------------------- queries
@@ -595,7 +584,7 @@ class ClusterView:
             for node in self.store_members
             if (member_report := self.store_member_status(node)) and member_report.fails
         }
-        up = (self.authority.up().keys() | self.unadmitted_members & self.authority.joins.keys()) - failing
+        up = (self.authority.up().keys() | self.observed.unadmitted_members & self.authority.joins.keys()) - failing
         quorum_report = self.quorum_member_report()
         if quorum_report is not None and quorum_report.runs:
             up.add(QUORUM_RESOURCE_VOTER_ID)

@@ -264,7 +264,7 @@ class HostConnections:
             followers={numbers[name]: position for name, position in report.followers.items() if name in numbers},
         )
         self._decisions.on_replica_state(report.resource_id, state)
-        if self._decisions.view.dirty:
+        if self._decisions.dirty.ids:
             self._on_change()
 
     def prepare(self, specs: tuple[ResourceSpec, ...]) -> None:
@@ -429,7 +429,7 @@ class HostConnections:
             if name != host
             for resource in connection.running
         }
-        self._decisions.view.all_dirty = True
+        self._decisions.dirty.everything = True
         self._decisions.on_host_connected(self._resources_of(host))
         self._decisions.on_host_lost(self._resources_of(host) - current - elsewhere)
         for resource in current:
@@ -449,7 +449,7 @@ class HostConnections:
         if self._waiting_replicas and not self._awaits_previous_release_hosts():
             replicas, self._waiting_replicas = frozenset(self._waiting_replicas), set()
             self._decisions.on_host_connected(replicas)
-            self._decisions.view.all_dirty = True
+            self._decisions.dirty.everything = True
             self._on_change()
         if self._waiting_inventories and not self._awaits_previous_release_hosts():
             waiting, self._waiting_inventories = self._waiting_inventories, {}

@@ -105,7 +105,9 @@ class SentinelDispatcher(LocalValue):
                     self.member_health.set_pid(running.get("etcd", 0))
                     self.hosts.on_processes(running)
                 case channel.NetworkPathsReport(paths=paths, duplicate_nodes=duplicate_nodes):
-                    self.context.view.stalled_daemons = message.stalled_services
+                    self.context.view.observed = replace(
+                        self.context.view.observed, stalled_daemons=message.stalled_services
+                    )
                     if has_path_recovered(self.decisions.paths, paths):
                         self.hosts.announce_addresses()
                     self.decisions.on_paths(paths, duplicate_nodes)
@@ -117,9 +119,9 @@ class SentinelDispatcher(LocalValue):
         context = self.context
         context.report = report
         view = context.view
-        before = view.suspended_nodes, view.suspended_groups, view.lapsed_nodes, view.ending_nodes
+        before = replace(view.observed, silent_nodes=frozenset())  # no event is about these
         self.decisions.on_report(report)
-        if before != (view.suspended_nodes, view.suspended_groups, view.lapsed_nodes, view.ending_nodes):
+        if before != replace(view.observed, silent_nodes=frozenset()):
             with context.supervisor.catch_errors("events"):
                 self.states_changed()
         self.peers.on_report()

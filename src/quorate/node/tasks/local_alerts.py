@@ -83,7 +83,7 @@ class LocalAlertTask:
             return
         context, wall_s, was_open = self._context, self._context.wall_time_s(), self._state.is_open
         may_send = now_s - self._started_s >= ALERT_DELAY_AFTER_BOOT_S and (
-            context.leads() or is_alert_sender(context.node, context.heard(), context.view.stalled_daemons)
+            context.leads() or is_alert_sender(context.node, context.heard(), context.view.observed.stalled_daemons)
         )
         if trouble := self._alerting_failure():
             self._state = self._state.on_problem(now_s, partial(self._alert, trouble, now_s), may_send=may_send)

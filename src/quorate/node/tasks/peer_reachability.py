@@ -13,6 +13,7 @@ from typing import Final
 from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers, path_report_delay_s
 from quorate.core.view.cluster_view import ClusterView
+from quorate.model.base import replace
 from quorate.model.problems import Problem, error
 from quorate.node.context import NodeContext
 from quorate.runtime.clock import boot_time_s
@@ -66,12 +67,18 @@ class PeerReachabilityTask:
         """Check once for blocked heartbeats and unreachable etcd members, and put the results in the cache."""
         view, timings = self._view, self._context.timings
         last_turn_s = path_report_delay_s(view, max(view.nodes, default=0), timings)
-        view.blocked_pairs = self._blocked_pair_timers.update(
-            view, boot_time_s(), timings.takeover_bound_s + last_turn_s + STATUS_REPORT_DELAY_S
+        view.observed = replace(
+            view.observed,
+            blocked_pairs=self._blocked_pair_timers.update(
+                view, boot_time_s(), timings.takeover_bound_s + last_turn_s + STATUS_REPORT_DELAY_S
+            ),
         )
         nodes = sorted(view.authority.voters & view.authority.joins.keys() - view.authority.up().keys())
         results = await asyncio.gather(*(self._serves(node) for node in nodes))
-        view.unadmitted_members = frozenset(node for node, serves in zip(nodes, results, strict=True) if serves)
+        view.observed = replace(
+            view.observed,
+            unadmitted_members=frozenset(node for node, serves in zip(nodes, results, strict=True) if serves),
+        )
         self._checks += 1
         every = max(
             MIN_ETCD_PROBE_INTERVAL_TICKS, 0 if self._missed else min(len(view.nodes), MAX_ETCD_PROBE_INTERVAL_TICKS)

@@ -23,6 +23,7 @@ from quorate.core.group_run.withdrawal import ingress_resources, plan_traffic_wi
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.dirty_groups import DirtyGroups
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
@@ -65,8 +66,9 @@ If hundreds of groups start, one transaction each would take more CPU time than 
 class LocalGroupManager:
     """Runs the groups that are assigned to this node."""
 
-    def __init__(self, node: int, view: ClusterView, wall_s: Callable[[], float]) -> None:
+    def __init__(self, node: int, view: ClusterView, dirty: DirtyGroups, wall_s: Callable[[], float]) -> None:
         self.node = node
+        self._dirty = dirty
         self._wall_s = wall_s
         self.stuck_groups: dict[str, str] = {}
         """The groups that do not stop and so force this node to end its incarnation, each with the name of the stuck
@@ -84,7 +86,7 @@ class LocalGroupManager:
         """True if a group was checked while the lease was not valid. A valid lease starts a check of all groups."""
         self.dedicated_hosts: dict[str, bool] = {}
         """For each dedicated host (one that runs a single resource): True if it has reported its resources."""
-        self.replicas = ReplicaManager(node, view)
+        self.replicas = ReplicaManager(node, view, dirty)
         self._view = view
         self._pending_status: dict[str, GroupStatus] = {}
         self._transient_until: dict[str, float] = {}
@@ -100,7 +102,7 @@ class LocalGroupManager:
     ) -> None:
         """Record the state of a resource, as its resource host process reported it."""
         self._run_of(group).record_state(resource, state, detail, flags)
-        self._view.dirty.add(group)
+        self._dirty.ids.add(group)
 
     def on_contact_lost(self, resources: frozenset[str]) -> None:
         """Record that the connection to these resources' host process was lost. The resources may still run."""
@@ -112,7 +114,7 @@ class LocalGroupManager:
         for group, run in self.runs.items():
             if resources & run.resources.keys():
                 run.host_lost(resources)
-                self._view.dirty.add(group)
+                self._dirty.ids.add(group)
 
     def _run_of(self, group: str) -> GroupController:
         run = self.runs.get(group)
@@ -382,7 +384,7 @@ class LocalGroupManager:
         """Handle the result of writing group statuses, and mark those groups dirty: a lost write is then retried."""
         if isinstance(outcome, ResponseOutcome):
             self._status_revision = outcome.result.position.revision
-        self._view.dirty |= self._status_sent
+        self._dirty.ids |= self._status_sent
         self._status_sent = frozenset()
 
 

@@ -7,6 +7,7 @@ resource commands, and feeds back the results. Most input methods only store the
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from itertools import chain
 from typing import Final
 
 from quorate.core.authority import purposes
@@ -33,9 +34,10 @@ from quorate.core.membership.versions import functional_level
 from quorate.core.network.blocked_heartbeats import path_report_delay_s
 from quorate.core.network.paths import PathState
 from quorate.core.replication.replica import ReplicaState
-from quorate.core.timings.suspend_limits import SuspendLimitTracker, update_node_liveness
+from quorate.core.timings.suspend_limits import SuspendLimitTracker, with_node_liveness
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import FutureTimestampTracker
+from quorate.core.view.dirty_groups import DirtyGroups
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import KeyUnchanged, KeyValue, Put, StorePosition, StoreSnapshot, WatchEvent
@@ -81,6 +83,7 @@ class DaemonStateMachine:
     ) -> None:
         self.node = node = membership.node
         self.view = view or ClusterView()
+        self.dirty = DirtyGroups(everything=True)
         self.membership = membership
         self._due: float | None = now
         self._lease_margin_s: float | None = None
@@ -93,7 +96,7 @@ class DaemonStateMachine:
         self._coordinator = Coordinator(node, self.view, wall_s)
         self._common_outage = SharedOutageTracker()
         self._resets = WatchdogTimers()
-        self._group_owner = LocalGroupManager(node, self.view, wall_s)
+        self._group_owner = LocalGroupManager(node, self.view, self.dirty, wall_s)
         self._replicas = self._group_owner.replicas
         self._own_lapses = LeaseExpiryTracker(node, self.view, received_packets)
         self._own_limits = SuspendLimitTracker(node, self.view)
@@ -124,16 +127,16 @@ class DaemonStateMachine:
         """Record the report of the node's supervisor (the sentinel) on the lease and the peers' heartbeats."""
         if self._group_owner.lease_missed and report.lease_until > report.now:
             self._group_owner.lease_missed = False
-            self.view.all_dirty = True
+            self.dirty.everything = True
         previous = self.sentinel_report
         if previous is not None and report.suspended is None and previous.suspended is not None:
             self._replicas.on_resume(report.now, previous.suspended)
-            self.view.all_dirty = True
+            self.dirty.everything = True
         self.membership.adopt(report)
         if report.order is not None and report.order.incarnation:
             self._takes_groups = True  # this incarnation predates this daemon, so *stopping* was meant for it
         self._own_lapses.handle_report(report, self._wall_s())
-        update_node_liveness(self.view, self.node, report)
+        self.view.observed = with_node_liveness(self.view, self.node, report)
         self.sentinel_report = report
         if self._settled is not None and report.stable_fields() != self._settled:
             self._settled = None
@@ -149,12 +152,13 @@ class DaemonStateMachine:
         """
         items = tuple(items)
         self.view.reset(position, items)
+        self.dirty.everything = True
         if sent_at is not None:
             self._full_read = ResponseOutcome(sent_at, StoreSnapshot(position, items))
 
     def on_watch(self, position: StorePosition, changes: Iterable[WatchEvent]) -> None:
         """Apply changes from the store's watch to the cache."""
-        self.view.apply(position, changes)
+        self.dirty.add(self.view.apply(position, changes))
 
     def on_outcome(self, request_id: int, outcome: Outcome, now: float) -> None:
         """Process the outcome of a store request."""
@@ -291,7 +295,7 @@ class DaemonStateMachine:
     def take_all_offline(self) -> None:
         """Take all groups offline on this node, and start none again, because the node is being stopped."""
         self._group_owner.all_offline_requested = True
-        self.view.all_dirty = True
+        self.dirty.everything = True
 
     def leave(self) -> None:
         """Begin leaving the cluster cleanly; `has_left` becomes True when done. Stop all local groups first."""
@@ -312,7 +316,7 @@ class DaemonStateMachine:
         self.view.authority.expulsions_left = remaining_expulsions(self.view, self._wall_s())
         self.view.authority.stopping = frozenset(n for n, one in self.view.node_intents.items() if one.record.stopping)
         self._common_outage.handle_report(self.view, report, self.membership.timings.profile_lease_s)
-        update_node_liveness(self.view, self.node, report)
+        self.view.observed = with_node_liveness(self.view, self.node, report)
         self.membership.wall_s = self._wall_s()
         key_change = self.view.key_change
         self.membership.single_node_lease.members_restart = key_change is not None and key_change.record.step != "done"
@@ -343,7 +347,7 @@ class DaemonStateMachine:
         if self.hosts_ready:
             self._outputs += self._own_limits.update(touched, self.membership.incarnation)
             self._run(touched, now, report, busy)
-        self.view.dirty |= again
+        self.dirty.ids |= again
         deadlines = [due for due in self._group_owner.due.values() if due > now]
         if self._coordinator.next_check_s is not None:
             deadlines.append(now + max(0.0, self._coordinator.next_check_s - self._wall_s()))
@@ -372,14 +376,12 @@ class DaemonStateMachine:
 
     def _has_nothing_to_do(self, report: SentinelReport, now: float) -> bool:
         """Return True if the daemon is idle, so that `step` need not run in every heartbeat interval."""
-        view, authority = self.view, self.view.authority
+        authority = self.view.authority
         return (
             self.is_up
             and self.hosts_ready
             and (self._paths_reported or now < self._paths_due_at)
-            and not (
-                self._outputs or self._requests or self._group_owner.has_pending_status or view.dirty or view.all_dirty
-            )
+            and not (self._outputs or self._requests or self._group_owner.has_pending_status or self.dirty)
             and not (report.silent or report.is_ending or self.membership.leaving or self.membership.is_giving_up)
             and not self._group_owner.all_offline_requested
             and not any(one.suspended and not one.silent for one in report.heard)
@@ -395,9 +397,8 @@ class DaemonStateMachine:
         return bool(known and known.record.state == "up" and not known.record.suspicion and node not in authority.joins)
 
     def _groups_to_check(self, now: float, *, newly_leading: bool) -> set[str]:
-        everything = self.view.all_dirty or newly_leading
-        touched = set(self.view.groups) | set(self._group_owner.runs) if everything else self.view.dirty
-        self.view.dirty, self.view.all_dirty = set(), False
+        self.dirty.everything |= newly_leading
+        touched = self.dirty.take(chain(self.view.groups, self._group_owner.runs))
         return touched | {group for group, due in self._group_owner.due.items() if due <= now}
 
     def _assign(self, touched: set[str], busy: frozenset[purposes.Purpose]) -> set[str]:

@@ -41,6 +41,7 @@ from quorate.core.replication.replica import (
     next_replica_step,
 )
 from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.dirty_groups import DirtyGroups
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.records import CommitResult, KeyUnchanged, Put, unchanged_guard
@@ -63,9 +64,10 @@ STANDBY_RECONNECT_GRACE_S: Final = 10.0
 class ReplicaManager:
     """Manages this node's primaries and standbys of replicated resources (PostgreSQL, Redis, DRBD)."""
 
-    def __init__(self, node: int, view: ClusterView) -> None:
+    def __init__(self, node: int, view: ClusterView, dirty: DirtyGroups) -> None:
         self._node = node
         self._view = view
+        self._dirty = dirty
         self._states: dict[str, ReplicaState] = {}
         self._steps: dict[str, object] = {}
         """The last step sent for each replica."""
@@ -101,7 +103,7 @@ class ReplicaManager:
                 del self._steps[resource]  # the same order must be sent again
             self._states[resource] = state
             self._highest[resource, state.data] = max(state.position, self._highest.get((resource, state.data), ()))
-            self._view.dirty.add(known.record.group)
+            self._dirty.ids.add(known.record.group)
 
     def _needs_another_resync(self, resource: str, state: ReplicaState) -> bool:
         before, known = self._states.get(resource), self._view.replication.get(resource)
@@ -333,7 +335,7 @@ class ReplicaManager:
         known = self._view.resources.get(resource)
         if known is None:
             return
-        self._view.dirty.add(known.record.group)
+        self._dirty.ids.add(known.record.group)
         if (
             isinstance(outcome, ResponseOutcome)
             and isinstance(outcome.result, CommitResult)
