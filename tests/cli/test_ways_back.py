@@ -20,7 +20,9 @@ from quorate.core.membership.node_deletion import node_cleanup_writes
 from quorate.model import keys
 from quorate.model.base import replace, with_fields
 from quorate.model.cluster.topology import NetworkSpec
-from quorate.model.kinds import CHECK, GROUP, KINDS, KINDS_BY_NAME, RESOURCE, key_of, name_of
+from quorate.model.common_properties import PROPERTY_SCHEMAS
+from quorate.model.kinds import CHECK, GROUP, KINDS, KINDS_BY_NAME, RESOURCE, Kind, key_of, name_of
+from quorate.model.messages.events import EVENTS
 from quorate.wire.configuration_file import parse_configuration_file
 
 NODES = ("node1", "node2", "node3")
@@ -354,3 +356,12 @@ def test_restore_names_each_invalid_value_and_takes_corrections(full: CommandLin
         f"{places[2]}=",
     )
     assert exported(full) == good_file.replace("  web:\n", "  web:\n    priority: 7\n")
+
+
+@pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.name)
+def test_kind_has_its_events_and_a_remedy_for_each_refused_deletion(kind: Kind[Any]) -> None:
+    """A missing event would otherwise be noticed only by the node that wants to publish it."""
+    verbs = ["changed"] * (kind.name != "network") + ["created", "deleted"] * (kind.editable is None)
+    assert {f"{kind.name}_{verb}" for verb in verbs} <= EVENTS.keys()
+    assert all(one.release for one in kind.references if one.on_delete == "refuse")
+    assert not kind.properties or PROPERTY_SCHEMAS[kind.name] is kind.schema
