@@ -146,4 +146,4 @@ def test_curve_has_the_newest_value_of_each_size() -> None:
 
 def test_every_benchmark_is_run() -> None:
     programs = {path.stem for path in DIRECTORY.glob("*.py") if '__name__ == "__main__"' in path.read_text()}
-    assert programs - {"all"} == {one.name for one in BENCHMARKS}
+    assert programs - {"all", "client_programs"} == {one.name for one in BENCHMARKS}
