@@ -157,7 +157,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: No backup of group {{ $labels.group }} was verified in the last 32 days.
-          next_step: Run "quorate postgresql verify {{ $labels.group }}", and set verify_schedule.
+          next_step: Run "quorate postgresql backup --verify {{ $labels.group }}", and set verify_schedule.
 
       - alert: QuorateUpgradeNotFinished
         expr: min by (cluster) (quorate_node_release) > max by (cluster) (quorate_cluster_functional_level)

@@ -114,10 +114,10 @@ def test_restore_is_refused_if_a_running_primary_cannot_archive_its_commits(line
 
 
 def test_repository_is_taken_only_after_a_confirmation_and_verify_names_its_backup(line: CommandLine) -> None:
-    assert "question_not_answered" in line.run("postgresql", "take-repository", "db", status=2)
+    assert "question_not_answered" in line.run("postgresql", "backup", "--take-repository", "db", status=2)
     answer(line, PLAN, PLAN)
-    assert "writes to the repository" in line.run("postgresql", "take-repository", "db", "--yes")
-    assert "20261220F is verified" in line.run("postgresql", "verify", "db")
+    assert "writes to the repository" in line.run("postgresql", "backup", "--take-repository", "db", "--yes")
+    assert "20261220F is verified" in line.run("postgresql", "backup", "--verify", "db")
     assert [msgspec.convert(body, DatabaseJobRequest).action for _, _, body in line.world.controlled] == [
         "take",
         "verify",
@@ -156,7 +156,7 @@ def test_restore_stops_nothing_in_maintenance_or_beside_an_unmanaged_server(line
 
 def test_proposed_command_names_the_group(line: CommandLine) -> None:
     line.world.control_answers.append(ControlResponse(0, problem="run `quorate postgresql backup GROUP`"))
-    assert "backup db`" in " ".join(line.run("postgresql", "verify", "db", status=2).split())
+    assert "backup db`" in " ".join(line.run("postgresql", "backup", "--verify", "db", status=2).split())
 
 
 def test_python_client_archives_the_newest_commits_before_it_restores(line: CommandLine) -> None:

@@ -28,6 +28,7 @@ OTHERWISE = {
     "witness join", "witness leave", "witness list", "witness serve",
     "cluster restore",  # has a preview of its own: what would be added, changed and removed
     "node fence",  # shows the forecast for the loss of the node
+    "resource control",  # only the resource type knows what a verb does
     "postgresql restore", "replica adopt", "replica rebuild", "replica restart",  # need a database; tested elsewhere
     "token create",  # only creates a token
 }  # fmt: skip

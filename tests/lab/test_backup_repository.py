@@ -47,7 +47,7 @@ def scenario() -> Iterator[Scenario]:
 
 
 def test_restore_on_a_standby_after_a_rehearsal_has_all_rows_of_production(scenario: Scenario) -> None:
-    print(run_long(scenario.lab, "postgresql", "verify", "db"))
+    print(run_long(scenario.lab, "postgresql", "backup", "--verify", "db"))
     create(scenario, "trial", f"data_directory={PARENT}/trial", "port=5433")
     print(run_long(scenario.lab, *RESTORE, "trial"))
     spoil = "psql -h 127.0.0.1 -p 5433 -U postgres -c 'UPDATE written SET number = 666' -c 'SELECT pg_switch_wal()'"
@@ -81,7 +81,7 @@ def test_repository_on_a_local_disk_is_reported_and_no_second_one_begins_unasked
     assert "backups" not in shell(scenario, "node3", f"ls {PARENT}")
     with pytest.raises(LabError, match="commits_not_archived"):
         scenario.cli(1, *RESTORE, "db")
-    print(run_long(scenario.lab, "postgresql", "take-repository", "db", "--yes"))
+    print(run_long(scenario.lab, "postgresql", "backup", "--take-repository", "db", "--yes"))
     print(scenario.cli(1, "status"))
 
 

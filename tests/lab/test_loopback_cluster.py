@@ -246,6 +246,15 @@ def test_resource_type_is_told_of_renames_dependencies_moves_and_deletion(lab: L
     quorate_output(lab, 1, "group", "delete", "two")
 
 
+def test_verb_of_a_custom_type_runs_on_its_owner_whichever_node_gets_the_call(lab: Lab) -> None:
+    quorate_output(lab, 1, "add", "own", "--type", "misbehaving_types:WellBehaved", "--possible-owner", "node2")
+    for node in (1, 2):
+        assert quorate_output(lab, node, "resource", "control", "own/server", "echo", '"hello"').strip() == "hello"
+    assert "is done" in quorate_output(lab, 1, "resource", "control", "own/server", "echo", "--reason", "by node1")
+    assert "by node1" in quorate_output(lab, 2, "history", "list")
+    quorate_output(lab, 1, "remove", "own", "--yes")
+
+
 def test_explain_names_the_limit_that_a_program_reached_or_no_node_can_enforce(lab: Lab) -> None:
     """The cgroups of this machine decide which of the two messages appears."""
     forks = "/bin/sh -c 'sleep 5 & sleep 5 & sleep 5 & wait'"

@@ -142,7 +142,7 @@ def test_cluster_aware_unit_finishes_its_work_and_finds_it_after_a_move(lab: Lab
     quorate_output(lab, 1, "group", "move", "aware", "--to", "node2", "--wait")
     journal = ("journalctl", "--output=cat", "--unit=aware")
     until("the unit has logged", lambda: "found" in output(lab, *journal, on=2), TIMEOUT_S)
-    assert "found b'goodbye' as aware/server 65534" in output(lab, *journal, on=2)
+    assert "found b'goodbye' as server 65534" in output(lab, *journal, on=2)
     quorate_output(lab, 1, "remove", "aware", "--yes")
 
 

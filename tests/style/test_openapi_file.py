@@ -31,6 +31,7 @@ CHOICE_NAME: Final = re.compile(
 OPEN_SETS: Final = {
     *("AlertView.kind", "Event.kind"),  # codes of the catalogue of messages
     *("AuditRecord.kind", "AuditRecord.verb", "ObjectChange.kind"),  # the history keeps those of all versions
+    *("ControlVerbRequest.verb", "ControlVerbResult.verb"),  # the authors of types choose them
     *("AlertView.next_step", "GroupView.cause", "JobRunView.result", "PastChange.result"),  # sentences
 }
 

@@ -48,6 +48,7 @@ from quorate.control.execution.wait import (
     wait_for_heartbeats_to_stop,
 )
 from quorate.control.execution.worker_context import worker_context, worker_for_caller
+from quorate.control.groups.control_verbs import find_control_target
 from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.model.base import Value, decode, encode_all_fields, replace
 from quorate.model.cluster.nodes import NodeSpec
@@ -58,6 +59,7 @@ from quorate.ports.worker import Worker
 from quorate.runtime.routes import Route as StarletteRoute
 from quorate.runtime.threads import in_thread
 from quorate.schema import api, internal_api
+from quorate.schema.api import CONTROL_RESOURCE
 from quorate.schema.api_operation import ApiOperation, ApiRequest, NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.problems import ProblemDocument
@@ -284,17 +286,21 @@ def _node_querier(forwarder: Forwarder, caller: Caller) -> NodeQuerier:
 async def _forward_to_node(
     context: EventContext, forwarder: Forwarder, request: Request, route: Route, data: bytes, caller: Caller
 ) -> Response | None:
-    """Forward the request to the node named in the URL, and return the response.
+    """Forward the request to the node in the URL, or to the owner of the resource in it, and return the response.
 
-    Return None if the URL names the local node. Raises Refused if the cluster has no such node.
+    Return None if that is the local node. Raises Refused if the cluster has no such node or resource.
     """
-    node = find_or_refuse(find_node, context.view, request.path_params["name"])
+    name, resource = request.path_params["name"], ""
+    if route.operation is CONTROL_RESOURCE:
+        spec, owner = await find_control_target(context, name)
+        name, resource = str(owner), quote(spec.id, safe="")
+    node = find_or_refuse(find_node, context.view, name)
     if node.node == context.node:
         return None
     wait_s = parse_seconds_parameter(request.query_params.get("wait_s"), "wait_s")
     reason = request.query_params.get("reason", "")
     # Keep caller-supplied text out of the path, so that the caller cannot choose the route on the other node.
-    target = route.path.format(name=node.node) + (f"?reason={quote(reason)}" if reason else "")
+    target = route.path.format(name=resource or node.node) + (f"?reason={quote(reason)}" if reason else "")
     member = context.view.authority.members.get(node.node)
     previous = member.record.incarnation if member is not None else ""
     try:

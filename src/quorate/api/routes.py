@@ -307,6 +307,7 @@ _SINGLE_ROUTES: Final = (
     _route(api.CHANGE_GROUP_SET, command_handler(group_sets.change_group_set)),
     _route(api.DELETE_GROUP_SET, command_handler(group_sets.delete_group_set)),
     _route(api.LIST_RESOURCES, paged_handler(objects.list_resources)),
+    _route(api.CONTROL_RESOURCE, group_handlers.control_resource),
     _route(api.LIST_TYPES, group_handlers.list_types),
     _route(api.SHOW_TYPE, group_handlers.show_type),
     _route(api.REGISTER_TYPE, group_handlers.register_type),

@@ -56,6 +56,8 @@ COMMANDS: Final = {
     "operation cancel": "cluster operations --cancel",
     "operation list": "cluster operations",
     "postgresql backups": "postgresql backup --list",
+    "postgresql take-repository": "postgresql backup --take-repository",
+    "postgresql verify": "postgresql backup --verify",
     "properties": "config show",
     "quorum would-hold": "quorum show --without",
     "resource add-dependency": "resource depends-on",

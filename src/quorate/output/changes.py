@@ -33,6 +33,7 @@ _VERBS: Final = {
     "checkpoint": "changed the checkpoints of",
     "clear quarantine": "ended the quarantine of",
     "confirm off": "confirmed that this machine is off:",
+    "control": "called a verb of",
     "copy": "copied",
     "create": "created",
     "delete": "deleted",

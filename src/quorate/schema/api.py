@@ -70,6 +70,8 @@ from quorate.schema.quorum import QuorumRequest, QuorumView, QuorumWhatIfRespons
 from quorate.schema.resource_types import RegisterTypeRequest, TypeList, TypeView
 from quorate.schema.resources import (
     CheckpointList,
+    ControlVerbRequest,
+    ControlVerbResult,
     CopyRequest,
     JobRunList,
     MoveResourceRequest,
@@ -228,6 +230,14 @@ FAIL_RESOURCE: Final = change("POST", "/v1/resources/{name}/fail", Role.OPERATOR
 SET_RESOURCE_MAINTENANCE: Final = change("POST", "/v1/resources/{name}/maintenance", Role.OPERATOR, MaintenanceRequest)
 # An administrator can already run any program on every node, so these checks reveal nothing new.
 RUN_PREFLIGHT: Final = post("/v1/can-run", Role.ADMINISTRATOR, ResourcePreflightRequest, ResourcePreflightResponse)
+CONTROL_RESOURCE: Final = post(
+    "/v1/resources/{name}/control",
+    Role.ADMINISTRATOR,
+    ControlVerbRequest,
+    ControlVerbResult,
+    "reason",
+    runs_on_named_node=True,
+)
 LIST_TYPES: Final = read("/v1/resource-types", TypeList, "text")
 SHOW_TYPE: Final = read("/v1/resource-types/{name}", TypeView)
 REGISTER_TYPE: Final = change("PUT", "/v1/resource-types/{name}", Role.ADMINISTRATOR, RegisterTypeRequest)

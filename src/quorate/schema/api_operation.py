@@ -81,7 +81,8 @@ class ApiOperation(LocalValue, Generic[BodyT, ResponseT_co]):
     query: tuple[str, ...] = ()
     """The names of the query parameters."""
     runs_on_named_node: bool = False
-    """True if only the node named in the path can execute the request. Other nodes forward it there."""
+    """True if only the node in the path can execute the request, or the owner of the resource in the path. Other nodes
+    forward it there."""
     timeout_s: float = RESPONSE_TIMEOUT_S
 
     @overload

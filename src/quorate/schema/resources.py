@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Any, Literal
 
 from quorate.model.base import Value
 from quorate.model.formats import Timestamp, TimestampOrEmpty
@@ -158,3 +158,23 @@ class JobRunList(Value, frozen=True, kw_only=True):
     """The name of the job's resource."""
     runs: tuple[JobRunView, ...] = ()
     """The recorded runs, newest first. Empty if the job has never run."""
+
+
+class ControlVerbRequest(Value, frozen=True, kw_only=True):
+    """The request to call the method `control` of a custom resource type."""
+
+    verb: str
+    """The name of the operation, as the type defines it. The history records it."""
+    body: Any = None
+    """The input of the operation: any JSON value. The history does not record it."""
+
+
+class ControlVerbResult(Value, frozen=True, kw_only=True):
+    """What the method `control` of a custom resource type has returned."""
+
+    resource: str
+    """The name of the resource, with its group if the name is ambiguous."""
+    verb: str
+    """The name of the operation."""
+    result: Any = None
+    """The output of the operation: any JSON value."""

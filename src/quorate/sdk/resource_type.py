@@ -387,6 +387,7 @@ class ResourceType(ABC):
     async def control(self, verb: str, body: Json) -> Json:
         """Execute a type-specific operation, and return its result.
 
+        Administrators call it with `quorate resource control` while the resource is online. Return within 8 seconds.
         Raise UnknownVerb if the type has no operation `verb`, or ResourceProblem if the operation fails.
         """
         del body

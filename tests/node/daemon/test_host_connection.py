@@ -333,5 +333,9 @@ async def test_operation_of_a_type_gets_its_response_and_fails_if_the_host_exits
         await host.until(lambda: len(asked()) == 2)
         host.say(channel.ControlResponse(asked()[0].request_id, "done"))
         assert (await first).body == "done"
+        third = asyncio.create_task(host.connection.control("db", "job", 3))
+        await host.until(lambda: len(asked()) == 3)
+        host.say(channel.ControlResponse(asked()[2].request_id))
+        assert not (await third).problem, "a verb may return None"
         await host.hang_up()
         assert "does not respond" in (await second).problem

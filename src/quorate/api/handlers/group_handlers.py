@@ -21,6 +21,7 @@ from quorate.control.execution.stable_start import FIRST_HEALTH_CHECK_WAIT_S, wa
 from quorate.control.groups import group as groups
 from quorate.control.groups import move as moving
 from quorate.control.groups import resource_definition
+from quorate.control.groups.control_verbs import call_control_verb
 from quorate.control.groups.resource_maintenance import set_resource_maintenance
 from quorate.control.groups.start_on_node import start_group_on_node
 from quorate.control.history import set_properties as several
@@ -37,7 +38,7 @@ from quorate.schema.groups import MaintenanceRequest, MoveRequest
 from quorate.schema.preflight import preflight_request
 from quorate.schema.properties import SetPropertiesRequest
 from quorate.schema.resource_types import RegisterTypeRequest, TypeList, TypeView
-from quorate.schema.resources import NewResource, ResourceChange
+from quorate.schema.resources import ControlVerbRequest, ControlVerbResult, NewResource, ResourceChange
 
 DESTROY_STOP_TIMEOUT_S = 15.0
 
@@ -229,3 +230,8 @@ async def register_type(call: ApiCall[RegisterTypeRequest]) -> ChangeResponse:
     return replace(
         response, warnings=(*response.warnings, *resource_types.unusable_type_warnings(call.context.view, name))
     )
+
+
+async def control_resource(call: ApiCall[ControlVerbRequest]) -> ControlVerbResult:
+    """Call a verb of an online resource of a custom type, on its node. The history records the call."""
+    return await call_control_verb(call.context, call.name, call.body, call.change_context())

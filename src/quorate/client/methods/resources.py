@@ -16,6 +16,7 @@ from quorate.schema.preflight import ResourcePreflightRequest, ResourcePreflight
 from quorate.schema.resource_types import RegisterTypeRequest, TypeList, TypeView
 from quorate.schema.resources import (
     CheckpointView,
+    ControlVerbRequest,
     CopyRequest,
     JobRunView,
     MoveResourceRequest,
@@ -141,6 +142,16 @@ class Resources(Subject[M]):
     async def fail(self, name: str, **options: Unpack[Options]) -> Pending[M]:
         """Treat a resource as failed, to test its restart or failover. Raise Refused unless it is online."""
         return await self._change(api.FAIL_RESOURCE(name), options)
+
+    @method
+    async def control(self, name: str, verb: str, body: object = None, *, reason: str = "") -> object:
+        """Call the method `control` of a resource's custom type, and return its result. Both are JSON values.
+
+        The history records `verb` and `reason`. Raise Refused if the resource is not online, if its type is built in,
+        or if the verb fails or takes more than 8 seconds. The call is never repeated.
+        """
+        request = ControlVerbRequest(verb=verb, body=body)
+        return (await self._connection.send(api.CONTROL_RESOURCE(name, body=request, reason=reason))).result
 
     @method
     async def maintenance(

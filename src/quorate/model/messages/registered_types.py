@@ -7,6 +7,22 @@ from typing import Final
 from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
+    "control_body_form": Message(
+        "the value for the verb is not valid {problem}",
+        cause="The method `control` of a resource type gets one JSON value.",
+        remedy="write a text in double quotation marks, and protect them from the shell: '\"text\"'",
+    ),
+    "control_failed": Message(
+        "the verb {verb} of resource {resource} has not succeeded: {why}",
+        cause="The code of the resource type has refused the call, has failed, or has not returned in time.",
+        remedy="the call can have had an effect; before you repeat it, run: quorate logs {resource!q}",
+        status=409,
+    ),
+    "control_of_built_in_type": Message(
+        "{type} is not a custom resource type, so its verbs cannot be called",
+        cause="The operations of built-in types have their own commands, which check that they are safe.",
+        remedy="use one of these commands, such as: quorate resource restart RESOURCE",
+    ),
     "too_many_types": Message(
         "a cluster can have at most {maximum} registered resource types",
         cause="Every node keeps the code of all registered types in its memory.",

@@ -160,7 +160,7 @@ PROBLEMS: Final[Messages] = {
         "the backups of group {group} have a problem on {nodes}: {why}",
         cause="A backup, the archive or a verification has failed. Or another resource writes to the repository, or "
         "the nodes do not see the same repository.",
-        remedy="correct the cause, and then prove that a restore works: quorate postgresql verify {group}",
+        remedy="correct the cause, and then prove that a restore works: quorate postgresql backup --verify {group}",
     ),
     "adoption_pending": Message(
         "the data in {directory} on {node!n} will replace all other data of group {group}",

@@ -105,7 +105,8 @@ class HostConnection:
         self._on_replica_report = on_replica_report
         self._writer: asyncio.StreamWriter | None = None
         self._opened: dict[str, channel.Open] = {}
-        self._pending: dict[int, asyncio.Future[channel.ControlResponse]] = {}
+        self._pending: dict[int, asyncio.Future[channel.ControlResponse | None]] = {}
+        """The awaited responses, by request id. None means that the connection was lost."""
         self._request_ids = itertools.count(1)
         self._maintained: set[str] = set()
         self._awaiting_online: dict[str, tuple[ResourceState, str] | None] = {}
@@ -132,9 +133,9 @@ class HostConnection:
             self.has_reported = False
             self._opened.clear()
             self._awaiting_online.clear()
-            for request, waiting in self._pending.items():
+            for waiting in self._pending.values():
                 if not waiting.done():
-                    waiting.set_result(channel.ControlResponse(request))
+                    waiting.set_result(None)
             self._on_lost(self.name)
 
     async def _read(self, reader: asyncio.StreamReader) -> None:
@@ -271,6 +272,8 @@ class HostConnection:
             response = await self._pending[request]
         finally:
             del self._pending[request]
+        if response is None:
+            return None
         if response.problem:
             return f"the cluster has started it there earlier, and cannot stop it: {response.problem}"
         return response.body if isinstance(response.body, str) else None
@@ -284,8 +287,8 @@ class HostConnection:
             await asyncio.wait({self._pending[request]}, timeout=RESOURCE_OPERATION_TIMEOUT_S)
         finally:
             waiting = self._pending.pop(request)
-        if waiting.done() and (waiting.result().problem or waiting.result().body is not None):
-            return waiting.result()
+        if waiting.done() and (response := waiting.result()) is not None:
+            return response
         return channel.ControlResponse(request, problem="the resource is busy, or its host does not respond")
 
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:

@@ -45,20 +45,43 @@ def postgresql() -> None:
 @click.argument("group", metavar="GROUP")
 @click.option("--full", is_flag=True, help="Take a full backup: copy all files, not only those that have changed.")
 @click.option("--list", "lists", is_flag=True, help="List the existing backups instead.")
+@click.option("--verify", is_flag=True, help="Prove instead that the newest backup can be restored.")
+@click.option("--take-repository", is_flag=True, help="Make the database the writer of its backup repository instead.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation of --take-repository.")
 @read_only_command
-def backup(session: Session, group: str, full: bool, lists: bool) -> None:
-    r"""Take a backup now, or list the backups.
+def backup(
+    session: Session, group: str, full: bool, lists: bool, verify: bool, take_repository: bool, yes: bool
+) -> None:
+    r"""Take a backup now, or list or verify the backups.
 
     The command waits until the backup is complete. The backup continues if you interrupt the command.
+
+    --verify restores the newest backup with all commits into a scratch directory. It starts this copy without a network
+    or archiving, reads all tables, and deletes it. The property `verify_schedule` does the same on a schedule.
+
+    Use --take-repository when a restored database replaces the original, and never after a rehearsal. The previous
+    writer can then only read the repository.
 
     \b
     Examples:
       quorate postgresql backup db --full
-      quorate postgresql backup --list db
+      quorate postgresql backup --verify db
     """
-    get_selected_flag(lists=lists, full=full)
-    request = DatabaseJobRequest(group=group, id=new_job_id(), action="list" if lists else "backup", is_full=full)
-    job = run_job(session, fetch_group_owner(session, group), request)
+    get_selected_flag(lists=lists, full=full, verify=verify, take_repository=take_repository)
+    if not take_repository:
+        refuse_options("without --take-repository", "yes")
+    node = fetch_group_owner(session, group)
+    if take_repository and not yes:
+        effect = f"The previous writer will make no more backups, and those of group {group} will expire its old ones"
+        if prompt(f"{effect}. To go on, type the name of the group", "--yes") != group:
+            raise Refused([error("repository_not_confirmed", group=group)])
+    request = DatabaseJobRequest(
+        group=group,
+        id=new_job_id(),
+        action="list" if lists else "verify" if verify else "take" if take_repository else "backup",
+        is_full=full,
+    )
+    job = run_job(session, node, request)
     if session.as_json:
         session.print_json(job)
     elif lists:
@@ -67,53 +90,12 @@ def backup(session: Session, group: str, full: bool, lists: bool) -> None:
             for one in job.backups
         )
         print_page(Page((Section(table=Table(("backup", "kind", "ended", "version", "timeline", "database"), rows)),)))
+    elif verify:
+        echo(f"{group}: backup {job.backups[0].name} is verified, with all commits up to {_time_text(job.archived_s)}")
+    elif take_repository:
+        echo(f"{group}: writes to the repository; its newest backup is {job.backups[-1].name}")
     else:
         echo(f"{group}: backup {job.backups[-1].name} is complete")
-
-
-@postgresql.command()
-@click.argument("group", metavar="GROUP")
-@read_only_command
-def verify(session: Session, group: str) -> None:
-    r"""Prove that the newest backup can be restored.
-
-    The primary's node restores it with all commits into a scratch directory. It starts this copy without a network or
-    archiving, reads all tables, and deletes it. The property `verify_schedule` does the same on a schedule.
-
-    \b
-    Example:
-      quorate postgresql verify db
-    """
-    request = DatabaseJobRequest(group=group, id=new_job_id(), action="verify")
-    job = run_job(session, fetch_group_owner(session, group), request)
-    if session.as_json:
-        return session.print_json(job)
-    echo(f"{group}: backup {job.backups[0].name} is verified, with all commits up to {_time_text(job.archived_s)}")
-
-
-@postgresql.command("take-repository")
-@click.argument("group", metavar="GROUP")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
-@read_only_command
-def take_repository(session: Session, group: str, yes: bool) -> None:
-    r"""Make a database the writer of its backup repository.
-
-    Run this when a restored database replaces the original, and never after a rehearsal. The previous writer can then
-    only read the repository.
-
-    \b
-    Example:
-      quorate postgresql take-repository db
-    """
-    node = fetch_group_owner(session, group)
-    if not yes:
-        effect = f"The previous writer will make no more backups, and those of group {group} will expire its old ones"
-        if prompt(f"{effect}. To go on, type the name of the group", "--yes") != group:
-            raise Refused([error("repository_not_confirmed", group=group)])
-    job = run_job(session, node, DatabaseJobRequest(group=group, id=new_job_id(), action="take"))
-    if session.as_json:
-        return session.print_json(job)
-    echo(f"{group}: writes to the repository; its newest backup is {job.backups[-1].name}")
 
 
 def _time_text(time_s: float) -> str:

@@ -6,8 +6,11 @@ import click
 
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.session import Session, ignore_locked_option, modifying_command, read_only_command
+from quorate.cli.terminal import echo, echo_json
+from quorate.model.base import CorruptData, decode
+from quorate.model.problems import Refused, error
 from quorate.schema import api
-from quorate.schema.resources import MoveResourceRequest
+from quorate.schema.resources import ControlVerbRequest, MoveResourceRequest
 
 LAZY_SUBCOMMANDS = {
     "create": "services.resource_definition:create",
@@ -121,6 +124,35 @@ def delete(session: Session, name: str, force: bool) -> None:
       quorate resource delete site
     """
     session.finish(session.change(api.DELETE_RESOURCE(name, drop_dependencies=force)), "deleted")
+
+
+@resource.command()
+@click.argument("name", metavar="RESOURCE")
+@click.argument("verb", metavar="VERB")
+@click.argument("body", default="null", metavar="[JSON]")
+@click.option("--reason", default="", metavar="TEXT", help="Record this reason in the history.")
+@read_only_command
+def control(session: Session, name: str, verb: str, body: str, reason: str) -> None:
+    r"""Call an operation of a custom resource type.
+
+    The method `control` of the type gets VERB and the JSON value, on the node where the resource is online. The command
+    prints the result. The history records the call, but not the value.
+
+    \b
+    Example:
+      quorate resource control cache flush '{"database": 2}'
+    """
+    try:
+        request = ControlVerbRequest(verb=verb, body=decode(body.encode(errors="replace"), object, "JSON"))
+    except CorruptData as problem:
+        raise Refused([error("control_body_form", problem=problem)]) from None
+    called = session.call(api.CONTROL_RESOURCE(name, body=request, reason=reason))
+    if session.as_json:
+        session.print_json(called)
+    elif called.result is None or isinstance(called.result, str):
+        echo(called.result or f"{called.resource}: {verb} is done")
+    else:
+        echo_json(called.result, indent=2)
 
 
 @resource.command("move-to-group")

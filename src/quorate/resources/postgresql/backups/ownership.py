@@ -12,7 +12,7 @@ from quorate.resources.postgresql.backups.record import BackupRecord
 
 REPOSITORY_WRITER_FILE: Final = "quorate.writer"
 """The file in the archive that holds the `RepositoryWriter`."""
-TAKE_REPOSITORY_COMMAND: Final = "`quorate postgresql take-repository GROUP`"
+TAKE_REPOSITORY_COMMAND: Final = "`quorate postgresql backup --take-repository GROUP`"
 
 
 class RepositoryWriter(Value, frozen=True, kw_only=True):
