@@ -130,6 +130,7 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "apply -f CONFIGURATION": ("group web: more comes online on node1",),
     "token revoke TOKEN": (),
     "resource type register TYPE": (),
+    "resource type set ip_address pending_timeout_ms=1min": (),
     "resource type unregister own": (),
     "history revert REVISION": (),
     "incident note 55 text": (),

@@ -45,7 +45,7 @@ class Draw(random.Random):
         chosen = self.some(names)
         return " and ".join(f"({' or '.join(chosen[at : at + 2])})" for at in range(0, len(chosen), 2))
 
-    def resources(self, ports: list[int]) -> Entries:
+    def resources(self, port: int) -> Entries:
         made, addresses = Entries(), self.sample(("192.0.2.1", "192.0.2.2"), 2)
         for name in self.some(("app", "cache", "front", "back", "sql")):
             entry: Entries = {
@@ -55,20 +55,21 @@ class Draw(random.Random):
             if name in {"front", "back"}:
                 entry = {"type": "ip_address", "properties": {"address": addresses.pop(), "prefix_length": 24}}
             elif name == "sql":
-                port = ports.pop()
                 entry = {"type": "postgresql", "properties": {"port": port, "data_directory": f"/srv/{port}"}}
                 entry |= self.settings(never_primary_nodes=["node3"], asynchronous_nodes=["node2"])
             else:
                 entry |= self.settings(possible_owners=self.some(NODES), checkpoints=self.some(("/srv/a", "/srv/b")))
             entry |= self.settings(restart_threshold=self.randint(1, 5), starts_after=self.some([*made]))
+            entry |= self.settings(pending_timeout_ms=self.choice((5000, 180_000)))
             made[name] = entry | {"depends_on": self.expression([*made])}
         return made
 
     def configuration(self) -> Entries:
         checks, groups, sets = self.some(("gateway", "space")), Entries(), Entries()
-        ports, unused = self.sample(range(5432, 5436), 4), list[str]()
+        unused = list[str]()
         for name in self.some(GROUPS):
-            groups[name] = {"depends_on": self.expression([*groups, *sets]), "resources": self.resources(ports)}
+            port = 5432 + GROUPS.index(name)  # all nodes must try another port, and only one responds here
+            groups[name] = {"depends_on": self.expression([*groups, *sets]), "resources": self.resources(port)}
             groups[name] |= self.settings(
                 priority=self.randint(1, 3),
                 preferred_owners=self.some(NODES),
@@ -81,8 +82,9 @@ class Draw(random.Random):
                 sets[self.choice(free)] = {"groups": unused, **self.settings(startup_delay_s=5)}
                 unused = []
         site = self.choice(("north", "south"))
+        timeout = f"generic_application.pending_timeout_ms={self.choice((5000, 9000))}"
         return {
-            "cluster": self.settings(description="drawn", start_limit=self.randint(1, 3)),
+            "cluster": self.settings(description="drawn", start_limit=self.randint(1, 3), type_defaults=[timeout]),
             "nodes": {
                 name: self.settings(labels=self.some(("ssd", "gpu")), capacity=["memory=8"])
                 | self.choice(({}, {"site": site, "fault_domain": ["rack1"]}))

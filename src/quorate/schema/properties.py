@@ -77,7 +77,7 @@ class ObjectPropertiesRequest(Value, frozen=True, kw_only=True):
     """The properties that the caller wants to set on one object."""
 
     kind: ObjectKindName
-    """The kind of the object. `set` is a group set."""
+    """The kind of the object. `set` is a group set, and `type` is a resource type."""
     name: str = ""
     """The name of the object. Empty for the cluster."""
     properties: dict[str, PropertyValue] = {}

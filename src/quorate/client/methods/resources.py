@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Unpack
 
 from quorate.client.changes import Options, Pending, Subject
 from quorate.client.modes import M, method
+from quorate.model.resources.properties import PropertyValue
 from quorate.schema import api
 from quorate.schema.changes import RenameRequest
 from quorate.schema.dependencies import DependencyRequest, DependencyResponse, DependencyView, OfflineImpactView
@@ -13,6 +15,7 @@ from quorate.schema.explanations import ResourceExplanation
 from quorate.schema.groups import MaintenanceRequest
 from quorate.schema.objects import ResourceView
 from quorate.schema.preflight import ResourcePreflightRequest, ResourcePreflightResponse
+from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
 from quorate.schema.resource_types import RegisterTypeRequest, TypeList, TypeView
 from quorate.schema.resources import (
     CheckpointView,
@@ -203,6 +206,15 @@ class ResourceTypes(Subject[M]):
     async def show(self, name: str) -> TypeView:
         """Return a type with the names, defaults and meanings of its properties."""
         return await self._connection.send(api.SHOW_TYPE(name))
+
+    @method
+    async def set(self, name: str, properties: Mapping[str, PropertyValue], **options: Unpack[Options]) -> Pending[M]:
+        """Set a type's default timeouts and check intervals in milliseconds, such as `pending_timeout_ms`.
+
+        Resources that have the previous default follow. None restores the value of the type's manifest.
+        """
+        wanted = ObjectPropertiesRequest(kind="type", name=name, properties=dict(properties))
+        return await self._change(api.SET_PROPERTIES(body=SetPropertiesRequest(objects=(wanted,))), options)
 
     @method
     async def register(self, name: str, code: str, **options: Unpack[Options]) -> Pending[M]:

@@ -5,7 +5,9 @@ from __future__ import annotations
 from quorate.control.cluster.core_group import change_cluster_address, update_dns_names
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.combine import TransactionBuilder
-from quorate.control.planner import change_object, describe_properties, with_properties
+from quorate.control.execution.names import unusable_type_error
+from quorate.control.groups.resource_definition import type_defaults
+from quorate.control.planner import change_object, describe_properties, plan, to_transaction, with_properties
 from quorate.control.rules.heartbeat_settings import (
     with_previous_timing_profile,
 )
@@ -15,12 +17,15 @@ from quorate.core.membership.versions import functional_level, reported_software
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
-from quorate.model.base import replace
+from quorate.model.base import replace, with_fields
 from quorate.model.cluster.nodes import ClusterSpec
-from quorate.model.common_properties import CLUSTER_SCHEMA, parse_common_properties
+from quorate.model.common_properties import CLUSTER_SCHEMA, RESOURCE_TYPE_SCHEMA, parse_common_properties
 from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY
-from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.common_properties.type_defaults import with_timeouts
+from quorate.model.kinds import RESOURCE
+from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import unchanged_guard
+from quorate.model.resources.resource_type import UINT32_MAX
 from quorate.schema.changes import PropertyChange, RenameRequest
 
 
@@ -42,6 +47,8 @@ def change_cluster(
         change_object(view, spec, changed, change_context, "set", problems=problems),
     )
     combined.add(own)
+    if changed.type_defaults != spec.type_defaults:
+        combined.add(_follow_type_defaults(view, combined.view, change_context))
     done = own.result
     address = parse_common_properties(CLUSTER_SCHEMA, request.properties, "")[0].get(CLUSTER_ADDRESS_PROPERTY.name)
     if address is not None:
@@ -52,6 +59,36 @@ def change_cluster(
         return no_change(done)
     detail = describe_properties(spec, request.properties)
     return with_audit(combined.build(replace(done, changed=True)), change_context, "set", "cluster", detail)
+
+
+def change_type(
+    view: ClusterView, name: str, request: PropertyChange, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
+    """Set the default timeouts and check intervals of a resource type. None restores the value of its manifest."""
+    values, problems = parse_common_properties(RESOURCE_TYPE_SCHEMA, request.properties, "properties")
+    if (manifest := change_context.types.find(name)) is None:
+        problems.insert(0, unusable_type_error(change_context.types, name, "name"))
+    if manifest is None or has_errors(problems):
+        raise Refused(problems)
+    # As for a resource, this interval means "the default of the type".
+    values |= {key: None for key in values if key.endswith("_poll_interval_ms") and values[key] == UINT32_MAX}
+    entries = with_timeouts(view.cluster_spec.type_defaults, manifest.name, values)
+    return change_cluster(view, PropertyChange(properties={"type_defaults": [*entries]}), change_context)
+
+
+def _follow_type_defaults(
+    before: ClusterView, after: ClusterView, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
+    """Give each resource that has a previous default of its type the new one."""
+    wanted = {}
+    for key, spec in after.specs(RESOURCE).items():
+        if (manifest := change_context.types.find(spec.type)) is not None:
+            old, new = type_defaults(before, manifest), type_defaults(after, manifest)
+            wanted[key] = with_fields(spec, {name: new[name] for name in new if getattr(spec, name) == old[name]})
+    steps = plan(after, wanted, change_context)
+    if has_errors(problems := [problem for step in steps for problem in step.problems]):
+        raise Refused(problems)
+    return to_transaction(steps, ChangeResult(id="", name=""))
 
 
 def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:

@@ -156,7 +156,7 @@ def _export_resource(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec
     return ResourceEntry(
         type=spec.type,
         settings=non_default_settings(
-            spec, RESOURCE_PROPERTIES, type_defaults(manifest) if manifest is not None else {}
+            spec, RESOURCE_PROPERTIES, type_defaults(view, manifest) if manifest is not None else {}
         ),
         properties=dict(sorted(with_node_names(view, spec.properties).items())),
         secrets=tuple(sorted(spec.secrets)),

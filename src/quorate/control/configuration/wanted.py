@@ -146,7 +146,9 @@ class WantedRecords:
     def _find_resources(self, group: str, group_path: str, group_entry: GroupEntry) -> Iterator[tuple[str, _Listed]]:
         for name, path, entry in self._unique(RESOURCE, f"{group_path}.resources", group_entry.resources):
             current = self._view.find_resource(group, name)
-            base = current or blank_resource(self._context.types, self._new_id(path), name, entry.type, group)
+            base = current or blank_resource(
+                self._view, self._context.types, self._new_id(path), name, entry.type, group
+            )
             yield key_of(base), _Listed(path, entry, current, base)
 
     def _unique(self, kind: Kind[Any], section: str, entries: Mapping[str, E]) -> Iterator[tuple[str, str, E]]:

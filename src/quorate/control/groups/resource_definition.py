@@ -20,7 +20,7 @@ from quorate.control.rules.dependencies import (
 )
 from quorate.control.rules.resources import with_manifest_fields
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.base import replace, with_fields
+from quorate.model.base import field_values, replace, with_fields
 from quorate.model.common_properties import (
     RESOURCE_PROPERTIES,
     RESOURCE_SCHEMA,
@@ -28,6 +28,7 @@ from quorate.model.common_properties import (
     parse_common_properties,
     to_record_fields,
 )
+from quorate.model.common_properties.type_defaults import timeouts_set_for
 from quorate.model.problems import Problem, Refused, deprecation_warnings, error, has_errors, warning
 from quorate.model.resources.node_overrides import (
     OVERRIDE_SEPARATOR,
@@ -112,7 +113,7 @@ def create_resource(
     problems = list(violations)
     group = find_group(view, request.group, problems)
     blank = blank_resource(
-        change_context.types, change_context.id, request.name, request.type, group.id if group else ""
+        view, change_context.types, change_context.id, request.name, request.type, group.id if group else ""
     )
     given = ResourceChange(
         properties={name: value for name, value in request.properties.items() if value is not None},
@@ -143,14 +144,16 @@ def change_resource(
     return change_object(view, spec, changed, change_context, "set", problems=problems)
 
 
-def blank_resource(types: TypeCatalogue, own: str, name: str, type_name: str, group: str) -> ResourceSpec:
+def blank_resource(
+    view: ClusterView, types: TypeCatalogue, own: str, name: str, type_name: str, group: str
+) -> ResourceSpec:
     """Return the record of a new resource that has only the defaults of its type. `own` and `group` are ids."""
     spec, manifest = ResourceSpec(id=own, name=name, type=type_name, group=group), types.find(type_name)
     if manifest is None:
         return spec
     # A type that is not built in can only be found by the location of its code.
     spec = replace(spec, type=manifest.name if types.find(manifest.name) == manifest else type_name)
-    return with_manifest_fields(with_fields(spec, type_defaults(manifest)), manifest)
+    return with_manifest_fields(with_fields(spec, type_defaults(view, manifest)), manifest)
 
 
 def requested_resource(
@@ -166,7 +169,7 @@ def requested_resource(
     else:
         manifest = manifest.with_secrets((*spec.secrets, *request.secrets))
         spec = _with_type_properties(view, manifest, spec, request, change_context, problems)
-    values, faults = _read_common(request.common, manifest)
+    values, faults = _read_common(view, request.common, manifest)
     problems += faults
     spec = with_fields(spec, to_record_fields(RESOURCE_SCHEMA, {n: v for n, v in values.items() if v is not None}))
     if request.possible_owners is not None:
@@ -233,14 +236,11 @@ def merged_properties(
     return merged
 
 
-def type_defaults(manifest: Manifest) -> dict[str, PropertyValue]:
+def type_defaults(view: ClusterView, manifest: Manifest) -> dict[str, PropertyValue]:
     """Return a resource type's defaults for the settings that all resources have, such as timeouts."""
-    times = manifest.timeouts
     return {
-        "looks_alive_poll_interval_ms": times.looks_alive_poll_interval_ms,
-        "is_alive_poll_interval_ms": times.is_alive_poll_interval_ms,
-        "pending_timeout_ms": times.pending_timeout_ms,
-        "deadlock_timeout_ms": times.deadlock_timeout_ms,
+        **field_values(manifest.timeouts),
+        **timeouts_set_for(view.cluster_spec.type_defaults, manifest.name),
         "stop_failure_action": "hold" if manifest.stop_failure_endangers_data else "end",
         "separate_monitor": manifest.separate_monitor,
         "embedded_failure_action": "recover" if manifest.restarts_after_embedded_failure else "log",
@@ -248,14 +248,14 @@ def type_defaults(manifest: Manifest) -> dict[str, PropertyValue]:
 
 
 def _read_common(
-    given: Mapping[str, PropertyValue], manifest: Manifest | None
+    view: ClusterView, given: Mapping[str, PropertyValue], manifest: Manifest | None
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
     """Parse the properties that all resource types share, such as timeouts. Return the values and the problems.
 
     A property whose value is None gets the resource type's default. So does a poll interval of `UINT32_MAX`.
     """
     values, problems = parse_common_properties(RESOURCE_SCHEMA, given, "common")
-    defaults = type_defaults(manifest) if manifest else {}
+    defaults = type_defaults(view, manifest) if manifest else {}
     reset = {
         d.name
         for name, value in given.items()

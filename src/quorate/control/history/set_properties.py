@@ -42,6 +42,7 @@ _COMMANDS: Final = {
     "set": group_sets.change_group_set_properties,
     "network": networks.change_network,
     "interface": networks.change_interface,
+    "type": cluster.change_type,
 }
 
 

@@ -360,7 +360,7 @@ def show_resource(context: TypedReadContext, name: str, *, with_defaults: bool =
         )
     values, defaults = (
         to_property_values(spec, RESOURCE_PROPERTIES),
-        type_defaults(manifest) if manifest is not None else {},
+        type_defaults(context.view, manifest) if manifest is not None else {},
     )
     common = _view_settings(RESOURCE_PROPERTIES, values, defaults, with_defaults=with_defaults)
     return replace(to_resource_view(context.view, spec), settings=own + common)

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from quorate.control.execution.read_context import TypedReadContext
+from quorate.control.groups.resource_definition import type_defaults
 from quorate.control.queries import objects as queries
 from quorate.control.queries.object_properties import EffectiveValues, object_properties
 from quorate.control.rules.requirements import required_dependency_names
 from quorate.core.fencing.required_proof import resource_proof_level
+from quorate.core.view.cluster_view import ClusterView
+from quorate.model.base import field_values
+from quorate.model.common_properties.type_defaults import timeouts_set_for
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, TypeCharacteristic
 from quorate.model.resources.workload import CORE_GROUP_ID, ResourceSpec
@@ -38,19 +42,16 @@ def resource_properties(context: TypedReadContext, wanted: str) -> list[ObjectPr
             "required_proof": resource_proof_level(view, spec),
             **(_declared(manifest) if manifest is not None else {}),
         }
-        made.append(object_properties("resource", view.resource_name(spec), spec, _of_type(spec, manifest), shown))
+        made.append(
+            object_properties("resource", view.resource_name(spec), spec, _of_type(view, spec, manifest), shown)
+        )
     return made
 
 
-def _of_type(spec: ResourceSpec, manifest: Manifest | None) -> EffectiveValues:
-    if manifest is None:
-        return {}
-    times = manifest.timeouts
-    defaults = {name: getattr(times, name) for name in times.__struct_fields__}
-    defaults["stop_failure_action"] = "hold" if manifest.stop_failure_endangers_data else "end"
-    defaults["separate_monitor"] = manifest.separate_monitor
-    if not manifest.restarts_after_embedded_failure:
-        defaults["embedded_failure_action"] = "log"
+def _of_type(view: ClusterView, spec: ResourceSpec, manifest: Manifest | None) -> EffectiveValues:
+    defaults = type_defaults(view, manifest) if manifest is not None else {}
+    if manifest is not None and manifest.restarts_after_embedded_failure:
+        del defaults["embedded_failure_action"]  # the type keeps the general default
     return {name: (value, "type") for name, value in defaults.items() if getattr(spec, name) == value}
 
 
@@ -73,14 +74,16 @@ def type_properties(context: TypedReadContext) -> list[ObjectProperties]:
     for name, manifest in sorted(found.items()):
         if manifest is None:
             continue
-        times = manifest.timeouts
+        own = timeouts_set_for(context.view.cluster_spec.type_defaults, manifest.name)
+        times = field_values(manifest.timeouts)
         shown: dict[str, PropertyValue] = {
             "registered_name": name,
             "display_name": manifest.display_name,
             "description": manifest.description,
             "required_proof": manifest.required_proof,
-            **{field: getattr(times, field) for field in times.__struct_fields__},
+            **own,
             **_declared(manifest),
         }
-        made.append(object_properties("type", name, None, {}, shown))
+        inherited: EffectiveValues = {key: (value, "type") for key, value in times.items() if key not in own}
+        made.append(object_properties("type", name, None, inherited, shown))
     return made

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from quorate.control.execution.change import ChangeContext
@@ -13,13 +14,18 @@ from quorate.control.rules.heartbeat_settings import (
 )
 from quorate.control.rules.placement_warnings import cluster_placement_warnings, time_zone_problems
 from quorate.core.housekeeping.backup_schedule import backup_schedule_problems
+from quorate.core.membership.versions import reported_software
+from quorate.core.view.reasons import node_name
 from quorate.model.cluster.nodes import ClusterSpec
+from quorate.model.cluster.versions import VERSION
+from quorate.model.common_properties.type_defaults import type_default_problems
 from quorate.model.kinds import CLUSTER
-from quorate.model.problems import Problem
+from quorate.model.problems import Problem, error
 
 
 def _validate(_plan: Plan, spec: ClusterSpec) -> list[Problem]:
-    return timing_problems(spec) + backup_schedule_problems(spec) + time_zone_problems(spec)
+    found = timing_problems(spec) + backup_schedule_problems(spec) + time_zone_problems(spec)
+    return found + type_default_problems(spec.type_defaults)
 
 
 def _check(plan: Plan, before: ClusterSpec | None, after: ClusterSpec) -> tuple[Problem, ...]:
@@ -27,8 +33,17 @@ def _check(plan: Plan, before: ClusterSpec | None, after: ClusterSpec) -> tuple[
     return cluster_placement_warnings(plan.wanted, after) + slower
 
 
+def _change(plan: Plan, before: ClusterSpec | None, after: ClusterSpec) -> Iterator[Problem]:
+    # Version 1.1 has the same functional level as this one. It would ignore the defaults, and drop them when it writes.
+    if set(after.type_defaults) - set(before.type_defaults if before else ()):
+        for node in sorted(plan.view.nodes):
+            if (version := reported_software(plan.view, node).version).startswith("1.") and version != VERSION:
+                name = node_name(plan.view, node)
+                yield error("type_defaults_too_new", where="properties.type_defaults", node=name, version=version)
+
+
 def _derive(_context: ChangeContext, before: ClusterSpec | None, after: ClusterSpec) -> ClusterSpec:
     return with_previous_timing_profile(before or after, after)
 
 
-CLUSTER_RULES: Final = Rules(CLUSTER, _validate, _check, derive=_derive)
+CLUSTER_RULES: Final = Rules(CLUSTER, _validate, _check, _change, derive=_derive)

@@ -12,6 +12,7 @@ from quorate.model.problems import Problem, error
 
 PROPERTY_FUNCTIONAL_LEVELS: Final = {
     ("alert receiver", "alive_every_s"): 4,
+    ("cluster", "type_defaults"): 4,
     ("file_system", "disk_timeout_ms"): 4,
     ("postgresql", "verify_schedule"): 4,
     ("replicated_disk", "disk_timeout_ms"): 4,

@@ -226,3 +226,5 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     backup_keep: int = 14
     checkpoint_limit_kib: int = 1024
     log_level: int = 3
+    type_defaults: tuple[str, ...] = ()
+    """The timeouts and check intervals that are set for resource types, each as `TYPE.PROPERTY=MILLISECONDS`."""

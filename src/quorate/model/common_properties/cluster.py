@@ -92,6 +92,8 @@ CLUSTER_PROPERTIES: Final = (
         "what the daemons log: nothing (0), errors (1), warnings (2), events (3), details (4), requests (5)", 0, 5),
     cluster_property("time_zone", "",
         "time zone of failback windows, such as Europe/Berlin; empty: time zone of the coordinator"),
+    cluster_property("type_defaults", "",
+        "timeouts and check intervals of resource types, which quorate resource type set writes"),
 )
 # fmt: on
 

@@ -1,7 +1,7 @@
 """The built-in properties of resources and resource types (behaviours 05 §4 and §5).
 
-`ResourceSpec` defines the data types and defaults of the resource properties. The properties of a resource type are
-read-only, because they come from its manifest.
+`ResourceSpec` defines the data types and defaults of the resource properties. The properties of a resource type come
+from its manifest, and administrators can override its timeouts (`model.common_properties.type_defaults`).
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
+from quorate.model.base import replace
 from quorate.model.common_properties.builders import (
     DESCRIPTION_PROPERTY,
     ID_PROPERTY,
@@ -20,7 +21,7 @@ from quorate.model.common_properties.builders import (
 )
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyForm
-from quorate.model.resources.resource_type import UINT32_MAX
+from quorate.model.resources.resource_type import UINT32_MAX, Timeouts
 from quorate.model.resources.workload import MAX_STANDBYS, ResourceSpec
 
 resource_property: Final = partial(settable_property, ResourceSpec)
@@ -133,15 +134,15 @@ RESOURCE_SCHEMA: Final = PropertySchema(
 
 RESOURCE_TYPE_SCHEMA: Final = PropertySchema(
     "type",
-    (),
+    tuple(
+        replace(one, default=None, words=f"default of its resources: {one.words}")
+        for one in RESOURCE_PROPERTIES
+        if one.name in Timeouts.__struct_fields__
+    ),
     (
         read_only_property("registered_name", "", "identifier of the resource type"),
         read_only_property("display_name", "Name", "name for people"),
         read_only_property("description", "Description", "what the resource type does"),
-        read_only_property("looks_alive_poll_interval_ms", "LooksAlivePollInterval", "default of the resources, in ms"),
-        read_only_property("is_alive_poll_interval_ms", "IsAlivePollInterval", "default for its resources, in ms"),
-        read_only_property("pending_timeout_ms", "PendingTimeout", "default for its resources, in ms"),
-        read_only_property("deadlock_timeout_ms", "DeadlockTimeout", "default for its resources, in ms"),
         read_only_property("resource_class", "ResourceClass", "what the resource type provides"),
         read_only_property("characteristics", "Characteristics", "what the resource type declares"),
         read_only_property(

@@ -25,7 +25,8 @@ HEALTH_CHECK_SECTION: Final = "Health checks"
 _SECTIONS: Final = {
     HEALTH_CHECK_SECTION: "health_check|.*alive_poll",
     "Restarts": "restart_|retry_|critical|embedded_",
-    "Start and stop": "pending_|deadlock_|stop_|already_|separate_m|.*start(?!$)|.*_wait_|group_dep|.*stagger|drain_",
+    "Start and stop": "pending_|deadlock_|stop_|already_|separate_m|.*start(?!$)|.*_wait_|group_dep|.*stagger|drain_"
+    "|type_defaults",
     "Placement": "preferred_|priority|.*affinity|spread_|separation_|reads_|sticky|demand|locked_|minimum_|capacity"
     "|instances|needs_",
     "Failover and failback": ".*failback|failover_|required_proof|suspend_",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import signal
 import sys
+from functools import partial
 from pathlib import Path
 
 import click
@@ -14,9 +15,11 @@ from quorate.cli.property_values import parse_properties, read_secret_properties
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import Session, local_command, modifying_command, read_only_command, reject_empty
 from quorate.cli.terminal import echo
+from quorate.model.common_properties import RESOURCE_TYPE_SCHEMA, find_common_property
 from quorate.model.problems import Refused, error, quote_name
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.schema import api
+from quorate.schema.properties import ObjectPropertiesRequest, SetPropertiesRequest
 from quorate.schema.resource_types import RegisterTypeRequest, TypeCheck, TypeCheckResult
 
 
@@ -53,6 +56,28 @@ def show_type(session: Session, name: str) -> None:
       quorate resource type show generic_application
     """
     session.show(session.call(api.SHOW_TYPE(name)))
+
+
+@resource_type.command("set")
+@click.argument("name", metavar="TYPE")
+@click.argument("properties", nargs=-1, required=True, metavar="PROPERTY=VALUE...")
+@modifying_command
+def set_type(session: Session, name: str, properties: tuple[str, ...]) -> None:
+    r"""Set the default timeouts and check intervals of a resource type.
+
+    The properties are pending_timeout_ms, deadlock_timeout_ms, looks_alive_poll_interval_ms and
+    is_alive_poll_interval_ms. New resources get the values, and so do all resources that have the previous default.
+    `PROPERTY=` restores the value of the type's author.
+
+    \b
+    Example:
+      quorate resource type set generic_application pending_timeout_ms=10min
+    """
+    values = parse_properties(
+        "PROPERTY=VALUE", properties, partial(find_common_property, RESOURCE_TYPE_SCHEMA.settable)
+    )
+    wanted = ObjectPropertiesRequest(kind="type", name=name, properties=values)
+    session.finish(session.change(api.SET_PROPERTIES(body=SetPropertiesRequest(objects=(wanted,)))), "changed")
 
 
 @resource_type.command("register")
