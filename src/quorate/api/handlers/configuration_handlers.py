@@ -22,7 +22,6 @@ from quorate.control.configuration.wanted import ApplyConfigInput
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import TemporarilyRefused, with_config_unchanged_guard
-from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.read_context import cache_freshness, cluster_not_formed_error, freeze_context
 from quorate.control.groups.already_running import RunningProbeResult
 from quorate.core.view.cluster_view import ClusterView
@@ -96,12 +95,12 @@ async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> Chang
     if not call.flag("ignore_agent"):
         view = freeze_context(context).view
         violations = await in_thread(validate_resource_properties, view, wanted, context.types)
-        for name, entry in (
-            (full_name(g, n), e) for g, group in wanted.groups.items() for n, e in group.resources.items()
-        ):
-            if name in violations:
+        entries = ((g, n, e) for g, group in wanted.groups.items() for n, e in group.resources.items())
+        for group_name, own, entry in entries:
+            if (name := full_name(group_name, own)) in violations:
                 new = ResourcePreflightRequest(type=entry.type, possible_owners=entry.possible_owners)
-                current = find_resource(view, name, [])
+                group = view.find(view.groups, group_name)
+                current = view.find_resource(group.id, own) if group is not None else None
                 values = {**dict.fromkeys(current.properties if current is not None else ()), **entry.properties}
                 violations[name] = [
                     *await check_systemd_unit(call, new, violations[name]),
