@@ -285,7 +285,10 @@ def test_group_destroy_deletes_nothing_until_the_group_is_offline(line: CommandL
     )
     assert not line.world.view.intent(line.world.group_id("web")).persistent_state, "it is there, and goes offline"
     line.do(line.world.report_desired_states("web"))
-    assert line.run("group", "delete", "--stop", "web", "--yes") == "web: destroyed\n"
+    assert (
+        line.run("group", "delete", "--stop", "web", "--yes")
+        == "resource addr: removed\n\nresource site: removed\nweb: deleted\n"
+    )
     assert not line.world.view.groups
     assert not line.world.view.resources
     assert not line.world.view.facts
@@ -304,7 +307,10 @@ def test_one_destroy_command_stops_an_online_group_and_deletes_it(line: CommandL
         await world.report_desired_states("web")
 
     owner = asyncio.run_coroutine_threadsafe(stop_on_request(), line.loop)
-    assert line.run("group", "delete", "--stop", "web", "--yes") == "web: destroyed\n"
+    assert (
+        line.run("group", "delete", "--stop", "web", "--yes")
+        == "resource addr: removed\n\nresource site: removed\nweb: deleted\n"
+    )
     owner.result()
     assert not world.view.groups
     assert not world.view.resources
@@ -317,7 +323,7 @@ def test_rename_and_move_to_group_commands_report_their_result(line: CommandLine
     line.do(line.world.report_desired_states("web"))
     assert line.run("config", "rename", "group", "web", "shop") == "shop: renamed\n"
     assert line.run("config", "rename", "resource", "addr", "address") == "address: renamed\n"
-    assert line.run("resource", "move-to-group", "site", "mail") == "site: is now in group mail\n"
+    assert line.run("resource", "move-to-group", "site", "mail").endswith("mail\nsite: is now in group mail\n")
     assert [known.record.group for known in line.world.view.resources.values()] == [line.world.group_id("mail")] * 2
     assert "did you mean mail?" in line.run("resource", "move-to-group", "site", "mali", status=2)
 

@@ -113,7 +113,7 @@ def test_old_commands_have_their_effect_and_warn_only_on_standard_error(line: Co
         "cluster rename beta": "beta: renamed",
         "group rename a b": "b: renamed",
         "group destroy b --preview": "nothing was changed",
-        "group destroy b --yes": "b: destroyed",
+        "group destroy b --yes": "b: deleted",
     }.items():
         result = invoke(line, words)
         assert (result.exit_code, result.stderr.count("deprecated]")) == (0, 1), result.output

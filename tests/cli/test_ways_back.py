@@ -90,6 +90,7 @@ class Draw(random.Random):
                 | self.choice(({}, {"site": site, "fault_domain": ["rack1"]}))
                 for name in NODES
             },
+            "fault_domains": {name: {"kind": "site", "location": site} for name in self.some((site, "empty"))},
             "networks": {"lan": self.settings(metric=self.randint(1, 3), description="cable")},
             "checks": {name: {"targets": ["ping://192.0.2.9"], **self.settings(failures=5)} for name in checks},
             "groups": groups,
@@ -235,7 +236,10 @@ def test_eviction_says_what_it_changes_and_no_way_back_revives_the_node_or_a_use
     full.run("history", "revert", newest_change(full), status=2)
     full.run("group", "set", "web", "preferred_owners=node1")
     change = newest_change(full)
+    full.run("fence", "create", "only", "--agent", "fence_twin", "--node", "node3=3")
     said = full.run("node", "evict", "node3")
+    assert "quorate fence delete only" in full.printed[-1]
+    full.run("fence", "delete", "only")
     assert all(word in said for word in ("possible_owners", "properties.user@node3", "plugs.node3"))
     view = full.world.view
     writes, _ = node_cleanup_writes(view, 3, (), [])
@@ -367,3 +371,59 @@ def test_kind_has_its_events_and_a_remedy_for_each_refused_deletion(kind: Kind[A
     assert {f"{kind.name}_{verb}" for verb in verbs} <= EVENTS.keys()
     assert all(one.release for one in kind.references if one.on_delete == "refuse")
     assert not kind.properties or PROPERTY_SCHEMAS[kind.name] is kind.schema
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        ("remove db --yes", "group web: changed"),
+        ("group delete web --force", "resource app: removed"),
+        ("resource move-to-group web/app db", "resource front: changed"),
+        ("resource type set generic_application pending_timeout_ms=10min", "resource app: changed"),
+    ],
+)
+def test_command_names_the_other_objects_that_it_changes(full: CommandLine, words: str, said: str) -> None:
+    assert said in full.run(*words.split(), "--dry-run")
+    assert said in full.run(*words.split())
+
+
+def test_revert_names_the_other_objects_that_it_changes(full: CommandLine) -> None:
+    full.run("group", "create", "new")
+    change = newest_change(full)
+    full.run("group", "depends-on", "web", "new")
+    assert "group web: changed" in full.run("history", "revert", change)
+
+
+def test_deleted_objects_are_shown_by_their_names(full: CommandLine) -> None:
+    backup = back_up(full)
+    shown = [apply(full, json.dumps({"groups": {"web": {"preferred_owners": ["node2"]}}}))]
+    shown += [full.run("history", "show", newest_change(full)), full.run("cluster", "restore", backup, "--yes")]
+    assert "preferred_owners: ['node2'] -> ['node3']" in shown[-1]
+    assert [found for text in shown for found in re.findall(r"(?m)^(?!  id ).*[0-9a-f]{8}-[0-9a-f]{4}-.*", text)] == []
+
+
+def test_file_undoes_the_rename_of_a_site_and_keeps_racks_in_one_site(full: CommandLine) -> None:
+    full.run("node", "set", "node3", "fault_domain=rack4")
+    full.run("cluster", "fault-domain", "set", "rack4", "--location", "cellar")
+    wanted = exported(full)
+    full.run("config", "rename", "fault-domain", "north", "south")
+    apply(full, wanted)
+    assert exported(full) == wanted
+    moved = wanted.replace("parent: north", "parent: west").replace(
+        "fault_domains:", "fault_domains:\n  west: {kind: site}"
+    )
+    assert "[fault_domain_elsewhere" in apply(full, moved, status=2)
+
+
+def test_restore_keeps_a_newer_group_that_is_skipped(full: CommandLine) -> None:
+    backup = back_up(full)
+    for name in ("kept", "lost"):
+        full.run("group", "create", name)
+    full.run("cluster", "restore", backup, "--yes", "--skip", "group/kept")
+    assert ("kept" in exported(full), "lost" in exported(full)) == (True, False)
+
+
+def test_defaults_of_an_unknown_type_are_refused(line: CommandLine) -> None:
+    assert "no resource type 'nope'" in line.run(
+        "cluster", "set", "type_defaults=nope.pending_timeout_ms=5000", status=2
+    )

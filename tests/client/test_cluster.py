@@ -265,3 +265,13 @@ def test_program_registers_a_resource_type_and_removes_it(nodes: TwoNodes) -> No
         cluster.resource_types.unregister("own", reason="not used")
         assert stored() == []
         assert cluster.history.list(limit=1)[0].record.reason == "not used"
+
+
+def test_mistakes_that_type_checkers_miss_are_understood_or_refused(nodes: TwoNodes) -> None:
+    with open_cluster("alpha") as cluster:
+        cluster.groups.create("more", preferred="node2")
+        assert cluster.groups.show("more").preferred_owners == ("node2",)
+        with pytest.raises(TypeError, match="unitt"):
+            cluster.add("x", unitt="a")  # type: ignore[call-arg]
+        with pytest.raises(Refused, match="group_asigned"):
+            list(cluster.watch(kinds=["group_asigned"], idle_s=0.1))

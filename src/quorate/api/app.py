@@ -39,6 +39,7 @@ from quorate.control.execution.access import ANONYMOUS_CALLER, Caller, require_r
 from quorate.control.execution.caller_context import restrict_context
 from quorate.control.execution.executor import ChangeOutcomeUnknown, DryRunFinished, TemporarilyRefused
 from quorate.control.execution.lookup import find_node, find_or_refuse
+from quorate.control.execution.names import unknown_value_error
 from quorate.control.execution.read_context import cluster_not_formed_error, freeze_context
 from quorate.control.execution.resource_types import retry_with_types_loaded
 from quorate.control.execution.wait import (
@@ -53,7 +54,8 @@ from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.model.base import Value, decode, encode_all_fields, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.messages.catalogue import http_status
-from quorate.model.problems import Problem, Refused, error, quote_name
+from quorate.model.messages.events import EVENTS
+from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, quote_name
 from quorate.model.security.users import Role
 from quorate.ports.worker import Worker
 from quorate.runtime.routes import Route as StarletteRoute
@@ -333,6 +335,9 @@ def _events_endpoint(context: EventContext) -> Endpoint:
         else:
             after = request.headers.get("last-event-id") or request.query_params.get("after")
             kinds = frozenset(filter(None, request.query_params.get("kinds", "").split(",")))
+            known = {code.partition(".")[0] for code in EVENTS}
+            if unknown := sorted(kinds - known)[:MAX_REPORTED_PROBLEMS]:
+                raise Refused([unknown_value_error("kind of event", kind, known, "kinds") for kind in unknown])
             idle_s = parse_seconds_parameter(request.query_params.get("idle_s"), "idle_s")
             stream = stream_events(context.events, after, kinds, idle_s)
         return StreamingResponse(request.state.share.paced(stream), media_type="text/event-stream", headers=_NO_STORE)

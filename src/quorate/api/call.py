@@ -203,16 +203,16 @@ class ApiCall(LocalValue, Generic[InputT]):
             else:
                 outcome = await wait_for(context, condition, wait_s, begun.revision)
         problems = failure_reasons(context, done, began_s) if outcome == "failed" else ()
-        return ChangeResponse(
-            id=done.id,
-            name=done.name,
-            changed=done.changed,
-            outcome=outcome,
-            operation=done.operation,
-            warnings=warnings,
-            problems=pending_reasons(context, done) if outcome == "pending" else problems,
-            objects=done.objects,
-        )
+        problems = pending_reasons(context, done) if outcome == "pending" else problems
+        return replace(to_response(done, outcome), warnings=warnings, problems=problems)
+
+
+def to_response(done: ChangeResult, outcome: ChangeOutcome) -> ChangeResponse:
+    """Return the response to a committed change."""
+    return ChangeResponse(
+        id=done.id, name=done.name, changed=done.changed, outcome=outcome, operation=done.operation,
+        warnings=done.warnings, objects=done.objects,
+    )  # fmt: skip
 
 
 def _lazy_condition(until: ConditionFactory, done: ChangeResult) -> WaitCondition:

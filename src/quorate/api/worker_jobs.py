@@ -30,6 +30,7 @@ from quorate.schema.previews import Preview
 
 _NO_TIME: Final = Freshness(generation=0, revision=0, age_s=0.0, answered_by="")
 _VERBS: Final = {"PUT": "set", "POST": "create", "PATCH": "change", "DELETE": "delete"}
+_PATH_VERBS: Final = {"/v1/groups/{name}/destroy": "delete", "/v1/resources/{name}/group": "change the group of"}
 
 
 class RawRequest(LocalValue):
@@ -76,6 +77,7 @@ def build_dry_run_response(
     route = ROUTES[route_index]
     parts = [part for part in route.path.split("/")[2:] if not part.startswith("{")]
     verb = parts[-1].replace("-", " ") if len(parts) > 1 else _VERBS.get(route.method, route.method)
+    verb = _PATH_VERBS.get(route.path, verb)
     found = preview_change(context, changed_view, f"{verb} {done.name}", has_changes=has_changes)
     found = replace(found, digest=_digest(found))
     return ChangeResponse(

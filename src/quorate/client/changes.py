@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final, TypedDict, Unpack
 
 from quorate.client.connection import Connection
@@ -93,9 +93,7 @@ async def _send(
     connection: Connection, request: ApiRequest[ChangeResponse], options: Options
 ) -> tuple[ApiRequest[ChangeResponse], ChangeResponse]:
     """Return the request with its idempotency key, and the response."""
-    # Python does not check these names, and a misspelled `dry_run` would make the change.
-    if unknown := sorted(options.keys() - Options.__optional_keys__):
-        raise TypeError(f"unexpected keyword argument {unknown[0]!r}")
+    check_keywords(options, Options.__optional_keys__)
     request = request.with_query(reason=options.get("reason", ""), preview=options.get("dry_run", False))
     has_key = "change_id" in request.operation.query and "preview" not in request.query
 
@@ -111,3 +109,14 @@ async def _send(
             raise
     await connection.reset()  # the node's clock was stepped, or this machine was suspended
     return await attempt()
+
+
+def as_names(given: Collection[str]) -> tuple[str, ...]:
+    """Return names as a tuple. A string is one name, although type checkers take it as a sequence of letters."""
+    return (given,) if isinstance(given, str) else tuple(given)
+
+
+def check_keywords(given: Iterable[str], known: Collection[str]) -> None:
+    """Raise TypeError for an unknown keyword argument. Python does not, and `dryrun=True` would make the change."""
+    if unknown := sorted(set(given).difference(known)):
+        raise TypeError(f"unexpected keyword argument {unknown[0]!r}")

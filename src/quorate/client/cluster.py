@@ -6,7 +6,7 @@ from collections.abc import AsyncGenerator, Callable, Collection, Iterable
 from types import TracebackType
 from typing import Self, Unpack
 
-from quorate.client.changes import Options, Pending
+from quorate.client.changes import Options, Pending, as_names
 from quorate.client.connection import Connection
 from quorate.client.endpoints import Endpoint
 from quorate.client.methods.access import Tokens, Users
@@ -64,7 +64,7 @@ class _Client(Administration[M], WholeCluster[M], Services[M]):
         `kinds` selects kinds of events. `after` is the id of an event after which to resume. With `idle_s`, the watch
         ends when no event has come for that many seconds. If `reconnects` is False, it ends with the connection.
         """
-        return self._connection.events(after, kinds, idle_s, reconnects=reconnects)
+        return self._connection.events(after, as_names(kinds), idle_s, reconnects=reconnects)
 
     @method
     async def call(self, request: ApiRequest[ResponseT_co], *, timeout_s: float | None = None) -> ResponseT_co:

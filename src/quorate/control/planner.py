@@ -284,8 +284,8 @@ def change_objects(
 ) -> Transaction[ChangeResult]:
     """Return the transaction that leads to the `wanted` records, without an audit record. Raises Refused.
 
-    The objects that refer to a renamed or deleted one change, too, and the result `done` names them. For the other
-    parameters, see `plan` and `followed_changes`.
+    The objects that refer to a renamed or deleted one change, too. The result `done` gets the diff of all existing
+    objects beside its own. For the other parameters, see `plan` and `followed_changes`.
     """
     followed = followed_changes(view, wanted, renamed, force=force)
     steps = plan(view, wanted, change_context, problems=problems, followed=followed, restores=restores)
@@ -293,8 +293,15 @@ def change_objects(
     if has_errors(found):
         raise Refused(found)
     steps = [step for step in steps if step.before != step.after or step.key in view.corrupt]
-    others = diff_specs(view, {step.key: step.after for step in steps if step.follows})
+    others = diff_specs(view, {step.key: step.after for step in steps if _is_side_effect(step, done.id)})
     return to_transaction(steps, replace(done, changed=bool(steps), warnings=found, objects=others))
+
+
+def _is_side_effect(step: Step, subject: str) -> bool:
+    """Return True if the step changes or deletes another object than the one with the id or name `subject`."""
+    kind = step.rules.kind
+    is_subject = kind.is_single or subject in {kind.id_of(step.spec), getattr(step.spec, "id", name_of(step.spec))}
+    return step.follows or not (step.before is None or is_subject)
 
 
 def change_object(

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
+from quorate.model.cluster.fault_domains import FaultDomainKind
 from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem
 from quorate.model.resources.properties import PropertyValue
@@ -68,6 +69,15 @@ class AlertReceiverEntry(Entry, frozen=True, kw_only=True):
     """The names of the receiver's secrets. The file never contains their values."""
 
 
+class FaultDomainEntry(Value, frozen=True, kw_only=True):
+    """A site, a rack or a chassis in a configuration file. One that only a node names needs no entry."""
+
+    kind: FaultDomainKind
+    parent: str = ""
+    description: str = ""
+    location: str = ""
+
+
 class Configuration(Value, frozen=True, kw_only=True):
     """The content of a configuration file, with objects keyed by name.
 
@@ -77,6 +87,7 @@ class Configuration(Value, frozen=True, kw_only=True):
     managed_by: str = ""
     """The file's `managed_by` label. Objects with this label that are not in the file are removed."""
     cluster: Settings = {}
+    fault_domains: dict[str, FaultDomainEntry] = {}
     nodes: dict[str, Settings] = {}
     networks: dict[str, Settings] = {}
     checks: dict[str, Entry] = {}

@@ -128,7 +128,11 @@ class Cluster:
         connection.sock = socket.socket(socket.AF_UNIX)
         with contextlib.closing(connection):
             connection.sock.settimeout(limit_s)
-            connection.sock.connect(self._path)
+            try:
+                connection.sock.connect(self._path)
+            except OSError as fault:
+                fault.filename = self._path if fault.errno else None
+                raise
             connection.request(method, f"/v1/{path}", body, {"If-Match": version} if version else {})
             response = connection.getresponse()
             content = response.read()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.adapters.encryption import keyring_from_text
-from quorate.api.call import ApiCall
+from quorate.api.call import ApiCall, to_response
 from quorate.control.backup import backup
 from quorate.control.backup import restore as restoring
 from quorate.control.execution.executor import execute
@@ -59,4 +59,4 @@ async def revert_change(call: ApiCall[RevertRequest]) -> ChangeResponse:
         done = call.committed.result
     else:
         done = await reverting.revert_change(call.context, call.name, call.change_context(), force=call.body.force)
-    return ChangeResponse(id=done.id, name=done.name, changed=done.changed, outcome="done", warnings=done.warnings)
+    return to_response(done, "done")

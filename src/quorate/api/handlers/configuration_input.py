@@ -13,6 +13,7 @@ from quorate.model.problems import Problem, Refused, deprecation_warnings, error
 from quorate.schema.configuration import (
     AlertReceiverEntry,
     Configuration,
+    FaultDomainEntry,
     FenceDeviceEntry,
     GroupEntry,
     ResourceEntry,
@@ -47,6 +48,7 @@ def read_configuration(text: str) -> tuple[Configuration, ParsedConfigurationFil
     sections: dict[str, Any] = {
         **{name: reader.entries(entry, data.get(name), name) for name, entry in _ENTRIES.items() if name != "groups"},
         "groups": groups,
+        "fault_domains": reader.entries(FaultDomainEntry, data.get("fault_domains"), "fault_domains"),
         "cluster": reader.with_current_names(
             "cluster", reader.settings(data.get("cluster") or {}, "cluster"), "cluster"
         ),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from quorate.api.call import ApiCall, single_change_handler, until_committed
+from quorate.api.call import ApiCall, single_change_handler, to_response, until_committed
 from quorate.api.handlers.preflight_handlers import (
     check_disks,
     check_properties,
@@ -102,7 +102,7 @@ async def destroy_group(call: ApiCall[NoInput]) -> ChangeResponse:
     if call.committed is not None:
         found = call.committed.result
         if found.changed:
-            return _destroyed(found)
+            return to_response(found, "done")
         # The caller follows a request that has given up. Nothing deletes the group later.
         name = find_or_refuse(find_group, call.context.view, call.name).name
         kept = warning("group_not_deleted", where=f"group.{name}", group=name)
@@ -133,11 +133,7 @@ async def _delete(call: ApiCall[NoInput], group: str) -> ChangeResponse:
         lambda view, change_context: groups.delete_group(view, group, change_context, with_resources=True),
         call.change_context(),
     )
-    return _destroyed(deleted)
-
-
-def _destroyed(done: ChangeResult) -> ChangeResponse:
-    return ChangeResponse(id=done.id, name=done.name, changed=True, outcome="done", warnings=done.warnings)
+    return to_response(deleted, "done")
 
 
 @single_change_handler

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.api.call import ApiCall
+from quorate.api.call import ApiCall, to_response
 from quorate.control.cluster.rotate_keys import key_rotation_outcome
 from quorate.control.execution.change import ChangeContext, Transaction
 from quorate.control.execution.executor import TemporarilyRefused, execute, execute_with_snapshot, new_change_context
@@ -61,7 +61,7 @@ async def revoke_token(call: ApiCall[NoInput]) -> ChangeResponse:
             lambda view, read, change_context: tokens.revoke_token(view, read.get(key), change_context),
             call.change_context(),
         )
-    return ChangeResponse(id=done.id, name=done.name, changed=done.changed, outcome="accepted")
+    return to_response(done, "accepted")
 
 
 async def join_as_node(call: ApiCall[EnrolmentRequest]) -> EnrolmentResponse:

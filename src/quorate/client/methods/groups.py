@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Unpack
 
-from quorate.client.changes import Options, Pending, Properties, Subject
+from quorate.client.changes import Options, Pending, Properties, Subject, as_names
 from quorate.client.modes import M, method
 from quorate.schema import api
 from quorate.schema.availability import AvailabilityList
@@ -72,7 +72,7 @@ class Groups(Subject[M]):
         """
         return await self._change(
             api.CREATE_GROUP(
-                body=NewGroup(name=name, preferred_owners=tuple(preferred), properties={**(properties or {})})
+                body=NewGroup(name=name, preferred_owners=as_names(preferred), properties={**(properties or {})})
             ),
             options,
         )

@@ -7,7 +7,16 @@ from contextlib import aclosing
 from typing import Any, Final, Literal, Unpack, cast
 from urllib.parse import parse_qsl, urlencode
 
-from quorate.client.changes import DEFAULT_WAIT_TIMEOUT_S, Options, Pending, Properties, Subject, send_change
+from quorate.client.changes import (
+    DEFAULT_WAIT_TIMEOUT_S,
+    Options,
+    Pending,
+    Properties,
+    Subject,
+    as_names,
+    check_keywords,
+    send_change,
+)
 from quorate.client.connection import Connection
 from quorate.client.errors import ChangeFailed
 from quorate.client.modes import M, method
@@ -105,13 +114,14 @@ class Services(Subject[M]):
         from quorate.output import service_options as plan  # slow to import
         from quorate.output.service_templates import service_creation_requests
 
+        check_keywords(options, AddOptions.__optional_keys__)
         own: dict[str, Any] = dict(options)
         given = {key: own.pop(key) for key in AddOptions.__optional_keys__ - Options.__optional_keys__ if key in own}
         of_disk = disk_properties or {}
         if of_disk and not given.get("replicated"):
             raise ValueError("disk_properties needs replicated=True")
         answers, resources = plan.plan_service(
-            name, given, preferred, possible_owners, minor=of_disk.get("minor"), start=start
+            name, given, as_names(preferred), as_names(possible_owners), minor=of_disk.get("minor"), start=start
         )
         nodes = (await self._connection.send(api.LIST_NODES())).nodes if given.get("replicated") else ()
         resources = plan.with_disk_values(resources, of_disk, [node.name for node in nodes])

@@ -25,7 +25,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import find_common_property
 from quorate.model.common_properties.parsing import split_list, value_from_text
-from quorate.model.kinds import CLUSTER, NETWORK, NODE, QUORUM, RESOURCE, Reference, key_of, kind_of, name_of
+from quorate.model.kinds import CLUSTER, KINDS, NETWORK, NODE, QUORUM, RESOURCE, Reference, key_of, kind_of, name_of
 from quorate.model.problems import Problem, error, suggest_name, warning
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.node_overrides import override_property_name
@@ -175,11 +175,15 @@ def correct(view: ClusterView, wanted: BackupContents, request: RestoreRequest, 
         key, found = labels[place[:at].casefold()], list[Problem]()
         wanted.specs[key] = _corrected(view, wanted.specs[key], place[at + 1 :], text, types, found)
         problems += with_location(place[:at], found)
+    for kind in (one for one in KINDS if one.editable is None and request.skip):  # objects that the backup lacks
+        for key, spec in view.specs(kind).items():
+            name = view.full_name(spec) if isinstance(spec, ResourceSpec) else name_of(spec)
+            labels.setdefault(f"{kind.name}/{name}".casefold(), key)
     for label in request.skip:
         if label.casefold() in labels:
             wanted.skipped.add(labels[label.casefold()])
         else:
-            problems.append(unknown_name_error("object of the backup", label, labels, "skip"))
+            problems.append(unknown_name_error("object", label, labels, "skip"))
     for resource in (*wanted.of(RESOURCE), *view.specs(RESOURCE).values()):
         if keys.SPEC_GROUP + resource.group in wanted.skipped:
             wanted.skipped.add(key_of(resource))

@@ -19,15 +19,16 @@ from quorate.control.execution.change import ChangeContext, Transaction, put
 from quorate.control.execution.group_state import is_group_offline
 from quorate.control.execution.lookup import guard_desired_state, guard_group
 from quorate.control.execution.per_node_properties import with_node_names
-from quorate.control.planner import Step, plan, restored_record, to_transaction
+from quorate.control.execution.specs import field_change
+from quorate.control.planner import Step, plan, restored_record, to_transaction, with_specs
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.backup.restore import RestoreItem
-from quorate.model.base import LocalValue, Value, field_values, replace
+from quorate.model.base import LocalValue, Value, decode, encode, field_values, replace
 from quorate.model.cluster.fault_domains import FaultDomainTree
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.keys import KindName
-from quorate.model.kinds import GROUP, KINDS, RESOURCE, Specs, kind_of, kind_of_key, name_of
+from quorate.model.kinds import GROUP, KINDS, KINDS_BY_NAME, RESOURCE, Specs, kind_of, kind_of_key, name_of
 from quorate.model.problems import Refused, has_errors
 from quorate.model.records import Delete, Put
 from quorate.model.resources.registered_type import RegisteredType
@@ -114,8 +115,8 @@ class Restorer(LocalValue):
 
     def items(self, view: ClusterView, specs: Specs) -> tuple[RestoreItem, ...]:
         """Describe all changes."""
-        parts = _parts(view, specs, self._groups_to_reset(view, specs))
-        return tuple(item for part, members in parts.items() for item in self._items(view, specs, part, members))
+        parts, names = _parts(view, specs, self._groups_to_reset(view, specs)), _with_new_objects(view, specs)
+        return tuple(one for part, members in parts.items() for one in self._items(view, names, specs, part, members))
 
     def next_batch(
         self, view: ClusterView, specs: Specs, change_context: ChangeContext
@@ -127,6 +128,7 @@ class Restorer(LocalValue):
         steps = {one.key: one for one in plan(view, chosen, change_context, restores=True, validates=False)}
         if has_errors(problems := step_problems(self.wanted, steps.values())):
             raise Refused(problems)
+        names = _with_new_objects(view, chosen)
         taken, items, count, size = list[Step](), list[RestoreItem](), 0, 0
         for part, members in parts.items():
             own = [steps[key] for key in members]
@@ -142,7 +144,7 @@ class Restorer(LocalValue):
             if taken and (count > MAX_BATCH_WRITES or size > MAX_BATCH_BYTES):
                 break
             taken += own
-            items += self._items(view, specs, part, members)
+            items += self._items(view, names, specs, part, members)
         return to_transaction(taken, RestoreBatchResult(items=tuple(items)))
 
     def _states(self, group: str) -> GroupIntent:
@@ -172,7 +174,9 @@ class Restorer(LocalValue):
             step.writes += [put(prefix + own, data[own])] if own in data else []
         return step
 
-    def _items(self, view: ClusterView, specs: Specs, part: str, members: list[str]) -> Iterator[RestoreItem]:
+    def _items(
+        self, view: ClusterView, names: ClusterView, specs: Specs, part: str, members: list[str]
+    ) -> Iterator[RestoreItem]:
         if not members and (spec := view.spec(part)) is not None:
             state = "online" if self._states(part.removeprefix(keys.SPEC_GROUP)).persistent_state else "offline"
             yield RestoreItem(action="changed", kind="group", name=name_of(spec), detail=f"should be {state}")
@@ -181,12 +185,18 @@ class Restorer(LocalValue):
             if isinstance(before, FaultDomainTree) and isinstance(after, FaultDomainTree):
                 for name, one in sorted((before.domains | after.domains).items()):
                     if (old := before.domains.get(name)) != (new := after.domains.get(name)):
-                        yield _item("fault_domain", one.name, old, new)
+                        yield _item(names, "fault_domain", one.name, old, new)
             elif (spec := after or before) is not None:
                 name = (
                     view.full_name(spec) if isinstance(spec, ResourceSpec) and after is None else self.wanted.name(spec)
                 )
-                yield _item(kind_of(spec).name, name, _with_node_names(view, before), _with_node_names(view, after))
+                yield _item(
+                    names, kind_of(spec).name, name, _with_node_names(view, before), _with_node_names(view, after)
+                )
+
+
+def _with_new_objects(view: ClusterView, specs: Specs) -> ClusterView:
+    return with_specs(view, {key: spec for key, spec in specs.items() if view.spec(key) is None})
 
 
 def _with_node_names(view: ClusterView, spec: Value | None) -> Value | None:
@@ -198,7 +208,7 @@ def _with_node_names(view: ClusterView, spec: Value | None) -> Value | None:
 
 
 def _item(
-    kind: KindName | Literal["fault_domain"], name: str, before: Value | None, after: Value | None
+    view: ClusterView, kind: KindName | Literal["fault_domain"], name: str, before: Value | None, after: Value | None
 ) -> RestoreItem:
     """Describe a change so that the administrator can review an untrusted backup."""
     if after is None:
@@ -209,18 +219,23 @@ def _item(
     elif before is None and isinstance(after, ResourceSpec):
         detail = ", ".join([after.type, *(f"{n}: {_shown(value)}" for n, value in sorted(after.properties.items()))])
     else:
-        detail = _describe_changed_fields(before, after) if before is not None else ""
+        detail = _describe_changed_fields(view, kind, before, after) if before is not None else ""
     return RestoreItem(action="added" if before is None else "changed", kind=kind, name=name, detail=detail)
 
 
-def _describe_changed_fields(before: Value, after: Value) -> str:
-    values = dict[str, tuple[object, object]]()
+def _describe_changed_fields(view: ClusterView, kind_name: str, before: Value, after: Value) -> str:
+    values, kind = dict[str, tuple[object, object]](), KINDS_BY_NAME.get(kind_name)
+    ids = {one.field for one in kind.references if not one.by_name} if kind is not None else set()
     for name, old in field_values(before).items():
         new = getattr(after, name)
-        if isinstance(old, Mapping) and isinstance(new, Mapping):
-            values |= {key: (old.get(key), new.get(key)) for key in sorted({*old, *new})}
-        else:
-            values[name] = (old, new)
+        entries = isinstance(old, Mapping) and isinstance(new, Mapping)
+        pairs = {key: (old.get(key), new.get(key)) for key in sorted({*old, *new})} if entries else {name: (old, new)}
+        for key, pair in pairs.items():
+            if kind is not None and name in ids:
+                named = field_change(view, kind, f"{name}.{key}" if entries else name, *decode(encode(pair), list))
+                values[named.field] = (named.before, named.after)
+            else:
+                values[key] = pair
     return ", ".join(f"{name}: {_shown(old)} -> {_shown(new)}" for name, (old, new) in values.items() if old != new)
 
 

@@ -107,7 +107,9 @@ def change_fault_domain(
         node: changed.name if place.casefold() == old else place for node, place in _innermost_domains(view).items()
     }
     verb = "rename" if changed.name != previous.name else "set"
-    kept = _persistent_domains(view, domains, changed.name)
+    # A fault domain that only nodes name stays so after a rename.
+    is_stored = old in configured_domains(view).domains or changed != replace(previous, name=changed.name)
+    kept = _persistent_domains(view, domains, changed.name if is_stored else "")
     return _build_transaction(view, domains, kept, places, change_context, verb, changed.name, previous.name)
 
 

@@ -6,6 +6,7 @@ from quorate.control.cluster.core_group import change_cluster_address, update_dn
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.names import unusable_type_error
+from quorate.control.execution.specs import diff_specs
 from quorate.control.groups.resource_definition import type_defaults
 from quorate.control.planner import change_object, describe_properties, plan, to_transaction, with_properties
 from quorate.control.rules.heartbeat_settings import (
@@ -21,7 +22,7 @@ from quorate.model.base import replace, with_fields
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.common_properties import CLUSTER_SCHEMA, RESOURCE_TYPE_SCHEMA, parse_common_properties
 from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY
-from quorate.model.common_properties.type_defaults import with_timeouts
+from quorate.model.common_properties.type_defaults import timeouts_set_for, with_timeouts
 from quorate.model.kinds import RESOURCE
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import unchanged_guard
@@ -66,14 +67,15 @@ def change_type(
 ) -> Transaction[ChangeResult]:
     """Set the default timeouts and check intervals of a resource type. None restores the value of its manifest."""
     values, problems = parse_common_properties(RESOURCE_TYPE_SCHEMA, request.properties, "properties")
-    if (manifest := change_context.types.find(name)) is None:
+    manifest, entries = change_context.types.find(name), view.cluster_spec.type_defaults
+    if manifest is None and not timeouts_set_for(entries, name):  # the values of a former type can be removed
         problems.insert(0, unusable_type_error(change_context.types, name, "name"))
-    if manifest is None or has_errors(problems):
+    if has_errors(problems):
         raise Refused(problems)
     # As for a resource, this interval means "the default of the type".
     values |= {key: None for key in values if key.endswith("_poll_interval_ms") and values[key] == UINT32_MAX}
-    entries = with_timeouts(view.cluster_spec.type_defaults, manifest.name, values)
-    return change_cluster(view, PropertyChange(properties={"type_defaults": [*entries]}), change_context)
+    wanted = with_timeouts(entries, manifest.name if manifest else name, values)
+    return change_cluster(view, PropertyChange(properties={"type_defaults": [*wanted]}), change_context)
 
 
 def _follow_type_defaults(
@@ -88,7 +90,8 @@ def _follow_type_defaults(
     steps = plan(after, wanted, change_context)
     if has_errors(problems := [problem for step in steps for problem in step.problems]):
         raise Refused(problems)
-    return to_transaction(steps, ChangeResult(id="", name=""))
+    objects = diff_specs(after, {step.key: step.after for step in steps})
+    return to_transaction(steps, ChangeResult(id="", name="", objects=objects))
 
 
 def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:

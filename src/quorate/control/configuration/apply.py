@@ -21,7 +21,7 @@ from quorate.control.execution.names import ambiguous_name_error
 from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import SecretHolder, missing_secret_warnings
-from quorate.control.execution.specs import cached_spec_dict, diff_object
+from quorate.control.execution.specs import cached_spec_dict, diff_object, with_missing_objects
 from quorate.control.groups.already_running import already_running_problems
 from quorate.control.groups.group import start_group, stop_group
 from quorate.control.groups.resource_definition import validate_type_properties
@@ -169,9 +169,10 @@ def _unlisted_secret_problems(given: ApplyConfigInput) -> Iterator[Problem]:
 
 def _changed_objects(view: ClusterView, combined: TransactionBuilder) -> tuple[ObjectChange, ...]:
     found = list[ObjectChange]()
+    names = with_missing_objects(combined.view, ((key, cached_spec_dict(view, key)) for key in combined.writes))
     for key in combined.writes:
         before, after = cached_spec_dict(view, key), cached_spec_dict(combined.view, key)
-        if (change := diff_object(combined.view, key, before, after)) is not None:
+        if (change := diff_object(names, key, before, after)) is not None:
             found.append(_shorten_diff(change, after or {}))
     for key in combined.writes:
         group = combined.view.groups.get(key.removeprefix(keys.INTENT_GROUP))
@@ -191,7 +192,7 @@ def _shorten_diff(change: ObjectChange, after: JsonObject) -> ObjectChange:
 
 
 def _with_file_path(path: str, problem: Problem) -> Problem:
-    where = problem.where.removeprefix("common.")
+    where = problem.where.removeprefix("common.").removeprefix("domains.")
     if ".resources." not in path:
         where = where.removeprefix("properties.")
     if where in {"group", "resource", "set", "name"}:

@@ -16,6 +16,7 @@ from quorate.control.groups.resource_definition import type_defaults
 from quorate.control.rules.groups import group_or_set_name
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_address
+from quorate.core.view.fault_domains import configured_domains
 from quorate.core.view.reasons import node_name
 from quorate.model.base import Value, replace, with_fields
 from quorate.model.cluster.fencing import FenceDevice
@@ -36,6 +37,7 @@ from quorate.schema.configuration import (
     AlertReceiverEntry,
     Configuration,
     Entry,
+    FaultDomainEntry,
     FenceDeviceEntry,
     GroupEntry,
     GroupSetEntry,
@@ -127,6 +129,12 @@ def _with_settings(view: ClusterView, made: Configuration) -> Configuration:
     return replace(
         made,
         cluster=settings | ({"address": address} if address else {}),
+        fault_domains={
+            one.name: FaultDomainEntry(
+                kind=one.kind, parent=one.parent, description=one.description, location=one.location
+            )
+            for one in configured_domains(view).domains.values()
+        },
         nodes={name: values for name, values in nodes.items() if values},
         networks={name: values for name, values in networks.items() if values},
     )

@@ -21,9 +21,11 @@ from quorate.control.groups.resource_definition import blank_resource, requested
 from quorate.control.nodes.properties import requested_node
 from quorate.control.planner import with_properties, with_specs
 from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.fault_domains import configured_domains
 from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint
-from quorate.model.base import LocalValue, Value, replace, with_required_fields
+from quorate.model.base import LocalValue, Value, field_values, replace, with_required_fields
+from quorate.model.cluster.fault_domains import FaultDomain, FaultDomainTree
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.topology import NetworkSpec
@@ -104,6 +106,7 @@ class WantedRecords:
         self.other_problems: list[Problem] = []
         """Those that belong to no object. Their `where` is a path in the file."""
         self._view, self._given, self._context = view, given, change_context
+        self._read_fault_domains()
         self._read_nodes_and_networks()
         listed = self._find_listed()
         self._prune(listed.keys())
@@ -111,6 +114,14 @@ class WantedRecords:
         names = with_specs(view, self.specs | {key: one.base for key, one in listed.items() if one.current is None})
         for key, one in listed.items():
             self.specs[key] = self._read(names, one, self.problems.setdefault(key, []))
+
+    def _read_fault_domains(self) -> None:
+        given, present = self._given, configured_domains(self._view)
+        domains = {} if given.prune and given.is_complete else dict(present.domains)
+        for name, entry in given.wanted.fault_domains.items():
+            domains[name.casefold()] = FaultDomain(name=name, **field_values(entry))
+        if (tree := FaultDomainTree(domains=dict(sorted(domains.items())))) != present:
+            self.specs[key_of(tree)], self.paths[key_of(tree)] = tree, "fault_domains"
 
     def _read_nodes_and_networks(self) -> None:
         view, wanted, settings = self._view, self._given.wanted, dict[str, Settings]()

@@ -65,7 +65,7 @@ class ChangeResult(Value, frozen=True, kw_only=True):
     """The number of the source node, if the change moves a group."""
     warnings: tuple[Problem, ...] = ()
     objects: tuple[ObjectChange, ...] = ()
-    """What a configuration file changes, or what changes in the objects that refer to a renamed or deleted one."""
+    """What a configuration file changes, or what a command changes in other objects than its own."""
 
 
 def put(key: str, value: Value) -> Put:

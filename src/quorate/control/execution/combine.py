@@ -11,6 +11,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import MutableState, decode, replace
 from quorate.model.cluster.enrolment import AuditRecord
+from quorate.model.history.changes import ObjectChange
 from quorate.model.records import Guard, Put, Write
 from quorate.model.resources.workload import ResourceSpec
 
@@ -27,6 +28,7 @@ class TransactionBuilder(MutableState):
     writes: dict[str, Write] = {}
     records: list[AuditRecord] = []
     """The audit record that each command would have written alone."""
+    objects: list[ObjectChange] = []
     previous_resources: dict[str, ResourceSpec] = {}
     """The resources as they were before a command that warned about a stale health check."""
 
@@ -45,6 +47,7 @@ class TransactionBuilder(MutableState):
             if isinstance(write, Put) and write.key.startswith(keys.AUDIT)
         ]
         self.writes |= made
+        self.objects += build.result.objects
         known = self.view.resources.get(build.result.id)
         if known is not None and any(one.code == STALE_HEALTH_CHECK_CODE for one in build.result.warnings):
             self.previous_resources.setdefault(known.record.id, known.record)
@@ -54,7 +57,7 @@ class TransactionBuilder(MutableState):
         self.view.apply_writes(values)
 
     def build(self, result: ChangeResult) -> Transaction[ChangeResult]:
-        """Return the combined transaction, with `result` minus the warnings that no longer apply."""
+        """Return the combined transaction, with `result` minus stale warnings, and plus all side effects."""
         stale = {
             one.what
             for before in self.previous_resources.values()
@@ -62,5 +65,5 @@ class TransactionBuilder(MutableState):
             for one in stale_check_warnings(self.view, before, after.record)
         }
         warnings = (one for one in result.warnings if one.code != STALE_HEALTH_CHECK_CODE or one.what in stale)
-        result = replace(result, warnings=tuple(warnings))
+        result = replace(result, warnings=tuple(warnings), objects=tuple(self.objects))
         return Transaction(tuple(self.guards.values()), tuple(self.writes.values()), result)

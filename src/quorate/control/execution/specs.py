@@ -6,7 +6,7 @@ is listed separately.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from quorate.control.execution.per_node_properties import key_with_node_name
@@ -14,7 +14,7 @@ from quorate.control.execution.secret_values import SecretHolder, without_secret
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
-from quorate.model.base import Value, decode, encode, field_values
+from quorate.model.base import Value, decode, encode, field_values, replace
 from quorate.model.history.changes import ChangeAction, FieldChange, JsonObject, ObjectChange
 from quorate.model.kinds import KINDS_BY_NAME, Kind, Specs, kind_of_key, name_of
 from quorate.model.resources.dependency import format_dependency
@@ -79,7 +79,7 @@ def diff_object(
     old, new = flatten_spec(key, before), flatten_spec(key, after)
     action: ChangeAction = "changed" if before is not None and after is not None else "removed" if before else "added"
     fields = tuple(
-        _field_change(view, kind, name, old.get(name), new.get(name))
+        field_change(view, kind, name, old.get(name), new.get(name))
         for name in changed_fields(old, new)
         if action == "changed" or (old or new).get(name) not in ("", [], None)
     )
@@ -88,13 +88,20 @@ def diff_object(
     return ObjectChange(action=action, kind=kind.name, name=name, key=key, fields=fields)
 
 
+def with_missing_objects(view: ClusterView, records: Iterable[tuple[str, JsonObject | None]]) -> ClusterView:
+    """Return a view that also has those of the `records` that `view` lacks, so that a diff can name them."""
+    missing = [(key, encode(one)) for key, one in records if one is not None and view.spec(key) is None]
+    return view.copy_with_writes(missing) if missing else view
+
+
 def diff_specs(view: ClusterView, wanted: Specs) -> tuple[ObjectChange, ...]:
-    """Return the diff of each object in `wanted` that differs from its record in `view`."""
+    """Return the diff of each object in `wanted` that differs from its record in `view`. A deletion has no fields."""
     dicts = {key: spec_to_dict(spec) for key, spec in wanted.items() if spec is not None}
-    return tuple(filter(None, (diff_object(view, key, cached_spec_dict(view, key), dicts.get(key)) for key in wanted)))
+    found = filter(None, (diff_object(view, key, cached_spec_dict(view, key), dicts.get(key)) for key in wanted))
+    return tuple(replace(one, fields=()) if one.action == "removed" else one for one in found)
 
 
-def _field_change(view: ClusterView, kind: Kind[Any], field: str, before: Any, after: Any) -> FieldChange:  # noqa: ANN401 - JSON
+def field_change(view: ClusterView, kind: Kind[Any], field: str, before: Any, after: Any) -> FieldChange:  # noqa: ANN401 - JSON
     """Describe a field's change for the history. Mask secrets and code, as all users can read the history."""
     if field == "code":
         old, new = (code_digest(code.encode()) if isinstance(code, str) else None for code in (before, after))

@@ -15,7 +15,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.lookup import find_group, find_resource, parse_uint
 from quorate.control.execution.pagination import PageRequest
-from quorate.control.execution.specs import diff_object, spec_to_dict
+from quorate.control.execution.specs import diff_object, spec_to_dict, with_missing_objects
 from quorate.core.drills import describe_drill_outcome
 from quorate.core.incidents.planned_moves import describe_moves
 from quorate.core.view.cluster_view import ClusterView
@@ -122,7 +122,10 @@ def _build_history(snapshot: StoreSnapshot) -> ChangeHistory:
 
 async def show_change(context: Context, id_or_revision: str) -> PastChangeView:
     """Return one change with its old and new values. May raise Refused or TemporarilyRefused."""
-    return to_past_change_view(context.view, (await read_history(context)).find(id_or_revision))
+    history = await read_history(context)
+    change = history.find(id_or_revision)
+    earlier = (one for revision in (change.revision - 1, change.revision) for one in history.specs_at(revision).items())
+    return to_past_change_view(with_missing_objects(context.view, earlier), change)
 
 
 def to_past_change_view(view: ClusterView, change: RecordedChange) -> PastChangeView:
@@ -170,9 +173,9 @@ async def diff_revisions(context: Context, since: str, until: str, about: str) -
         first, last = last, first
     before, after = history.specs_at(first), history.specs_at(last)
     names = _names_of(context.view, about)
-    found = []
+    found, view = [], with_missing_objects(context.view, (before | after).items())
     for key in sorted({*before, *after}):
-        one = diff_object(context.view, key, before.get(key), after.get(key))
+        one = diff_object(view, key, before.get(key), after.get(key))
         if one is not None and (not about or _is_named(names, one.name, key.rpartition("/")[2])):
             found.append(one)
     gaps = tuple(

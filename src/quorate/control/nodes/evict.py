@@ -22,7 +22,7 @@ from quorate.core.view.references import followed_changes
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import EvictionRequest, NodeSpec
-from quorate.model.kinds import key_of
+from quorate.model.kinds import FENCE_DEVICE, key_of
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import unchanged_guard
 from quorate.schema.nodes import EvictRequest
@@ -64,13 +64,18 @@ def evict_node(
         "evict",
         operation=eviction.id,
         detail="forced" if request.force else "",
-        warnings=tuple(problems),
+        warnings=(*problems, *_unused_device_warnings(view, node)),
         guards=(unchanged_guard(f"{keys.SPEC_NODE}{node.node}", view.nodes[node.node]),),
     )
     referrers = diff_specs(
         view, followed_changes(view, {key_of(node): None})
     )  # they change in the eviction's last step
     return replace(change, result=replace(change.result, objects=referrers))
+
+
+def _unused_device_warnings(view: ClusterView, node: NodeSpec) -> list[Problem]:
+    unused = (one for one in view.specs(FENCE_DEVICE).values() if one.plugs.keys() == {str(node.node)})
+    return [warning("fence_device_unused", where="node", device=one.name, node=node.name) for one in unused]
 
 
 def _proof_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:

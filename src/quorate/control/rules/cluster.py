@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from quorate.control.execution.change import ChangeContext
+from quorate.control.execution.names import unusable_type_error
 from quorate.control.rules.base import Plan, Rules
 from quorate.control.rules.heartbeat_settings import (
     failover_time_warnings,
@@ -34,8 +35,12 @@ def _check(plan: Plan, before: ClusterSpec | None, after: ClusterSpec) -> tuple[
 
 
 def _change(plan: Plan, before: ClusterSpec | None, after: ClusterSpec) -> Iterator[Problem]:
+    added = set(after.type_defaults) - set(before.type_defaults if before else ())
+    for name in sorted({entry.rpartition(".")[0] for entry in added}) if not plan.restores else ():
+        if plan.context.types.find(name) is None:
+            yield unusable_type_error(plan.context.types, name, "properties.type_defaults")
     # Version 1.1 has the same functional level as this one. It would ignore the defaults, and drop them when it writes.
-    if set(after.type_defaults) - set(before.type_defaults if before else ()):
+    if added:
         for node in sorted(plan.view.nodes):
             if (version := reported_software(plan.view, node).version).startswith("1.") and version != VERSION:
                 name = node_name(plan.view, node)

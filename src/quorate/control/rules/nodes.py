@@ -36,14 +36,22 @@ def _check(plan: Plan, before: NodeSpec | None, after: NodeSpec) -> Iterator[Pro
     """Refuse a rack in two sites, and a chassis in two racks."""
     if before is not None and (before.site, before.fault_domain) == (after.site, after.fault_domain):
         return
-    domains, parent = fault_domains(plan.wanted, without=after.node), ""
-    for kind, name in zip(FAULT_DOMAIN_KINDS, (after.site, *after.fault_domain), strict=False):
+    yield from _place_problems(plan.wanted, after, "properties.fault_domain")
+
+
+def _check_tree(plan: Plan, _before: FaultDomainTree | None, _after: FaultDomainTree) -> Iterator[Problem]:
+    for key, node in plan.wanted.specs(NODE).items():
+        if node == plan.view.spec(key):  # the others have their own check
+            yield from _place_problems(plan.wanted, node, "")
+
+
+def _place_problems(view: ClusterView, node: NodeSpec, where: str) -> Iterator[Problem]:
+    domains, parent = fault_domains(view, without=node.node), ""
+    for kind, name in zip(FAULT_DOMAIN_KINDS, (node.site, *node.fault_domain), strict=False):
         known = domains.get(name.casefold())
         if known is not None and (known.kind != kind or known.parent.casefold() != parent.casefold()):
             place = f"in {known.parent}" if known.parent else f"a {known.kind} that is in no other fault domain"
-            yield error(
-                "fault_domain_elsewhere", where="properties.fault_domain", name=known.name, place=place, to=parent
-            )
+            yield error("fault_domain_elsewhere", where=where, name=known.name, place=place, to=parent)
         parent = name
 
 
@@ -127,4 +135,6 @@ def validate_parent_domain(domains: FaultDomainsByName, one: FaultDomain, where:
 NODE_RULES: Final = Rules(
     NODE, _validate, _check, _change, name_problems=partial(name_problems, where="name", host=True)
 )
-FAULT_DOMAIN_RULES: Final = Rules(FAULT_DOMAINS, _validate_tree, change=lambda plan, _, __: _all_guards(plan.view))
+FAULT_DOMAIN_RULES: Final = Rules(
+    FAULT_DOMAINS, _validate_tree, _check_tree, change=lambda plan, _, __: _all_guards(plan.view)
+)

@@ -134,6 +134,11 @@ PROBLEMS: Final[Messages] = {
         remedy="revert the deletion first",
         status=409,
     ),
+    "fence_device_unused": Message(
+        "fence device {device} can power off only {node}, so it will have no use",
+        cause="An eviction does not delete a device, which has settings and secrets that you may need again.",
+        remedy="after the eviction, give it another node, or delete it: quorate fence delete {device!q}",
+    ),
     "fence_left_out": Message(
         "fence device {device} is not restored: it cannot power off any node of this cluster",
         cause="All nodes that the device can power off in the backup are missing in this cluster.",

@@ -176,7 +176,7 @@ PROBLEMS: Final[Messages] = {
     "input_unknown": Message(
         "there is no {kind} {name}",
         cause="The name is misspelt. With this name, the request would have no effect, so it is refused.",
-        remedy="the {kind}s are: {known}",
+        remedy="choose one of these: {known}",
     ),
     "internal_fault": Message(
         "an internal error occurred on this node; it is not known if anything was changed",

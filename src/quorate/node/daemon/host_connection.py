@@ -289,7 +289,9 @@ class HostConnection:
             waiting = self._pending.pop(request)
         if waiting.done() and (response := waiting.result()) is not None:
             return response
-        return channel.ControlResponse(request, problem="the resource is busy, or its host does not respond")
+        problem = "the connection to its resource host was lost"
+        late = f"it has not responded within {RESOURCE_OPERATION_TIMEOUT_S:g} s"
+        return channel.ControlResponse(request, problem=problem if waiting.done() else late)
 
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:
         if unknown := properties_added_after(spec.type, spec.properties, self._release):  # it would refuse all changes

@@ -280,7 +280,7 @@ def delete(session: Session, name: str, force: bool, stops: bool, yes: bool, ign
     if not yes and not session.preview:
         raise Refused([error("group_deletion_not_confirmed", group=name)])
     session.wait_s = session.timeout_s
-    session.finish(session.change(api.DESTROY_GROUP(name, ignore_locked=ignore_locked)), "destroyed")
+    session.finish(session.change(api.DESTROY_GROUP(name, ignore_locked=ignore_locked)), "deleted")
 
 
 @group.command("list")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.session import Session, ignore_locked_option, modifying_command, read_only_command
 from quorate.cli.terminal import echo, echo_json
@@ -146,7 +147,12 @@ def control(session: Session, name: str, verb: str, body: str, reason: str) -> N
         request = ControlVerbRequest(verb=verb, body=decode(body.encode(errors="replace"), object, "JSON"))
     except CorruptData as problem:
         raise Refused([error("control_body_form", problem=problem)]) from None
-    called = session.call(api.CONTROL_RESOURCE(name, body=request, reason=reason))
+    try:
+        called = session.call(api.CONTROL_RESOURCE(name, body=request, reason=reason))
+    except Refused as refused:
+        if refused.problems[0].code != "control_failed":
+            raise
+        session.fail(refused.problems, ExitStatus.FAILED)  # the status of a refusal promises that nothing has changed
     if session.as_json:
         session.print_json(called)
     elif called.result is None or isinstance(called.result, str):

@@ -67,7 +67,7 @@ def set_type(session: Session, name: str, properties: tuple[str, ...]) -> None:
 
     The properties are pending_timeout_ms, deadlock_timeout_ms, looks_alive_poll_interval_ms and
     is_alive_poll_interval_ms. New resources get the values, and so do all resources that have the previous default.
-    `PROPERTY=` restores the value of the type's author.
+    `PROPERTY=` restores the value of the type's author. To see the values, run `quorate config show type TYPE`.
 
     \b
     Example:
