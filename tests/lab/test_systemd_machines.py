@@ -202,7 +202,7 @@ def test_node_under_systemd_starts_again_after_a_power_loss_with_all_its_files(l
     output(lab, "sh", "-c", "touch /etc/kept && sync /etc")
     previous = incarnations_up(lab)
     lab.power_off(1)
-    until("node2 has lost its lease", lambda: "_and_lease_over" in str(shown(lab, "status", on=2)), TIMEOUT_S)
+    until("node2 has lost its lease", lambda: "_and_lease_expired" in str(shown(lab, "status", on=2)), TIMEOUT_S)
     lab.power_on(1)
     assert output(lab, "ls", "/etc/kept") == "/etc/kept"
     assert not Path("/etc/kept").exists()
