@@ -33,7 +33,7 @@ def test_verb_gets_its_value_and_the_history_gets_only_the_verb(line: CommandLin
 def test_verb_that_fails_is_in_the_history_too(line: CommandLine) -> None:
     add(line, "misbehaving_types:WellBehaved")
     line.world.control_answers.append(ControlResponse(0, problem="the disk is full"))
-    assert "the disk is full" in line.run("resource", "control", "web/server", "flush", status=2)
+    assert "the disk is full" in line.run("resource", "control", "web/server", "flush", status=1)
     assert "control resource server" in line.run("history", "list")
 
 

@@ -33,6 +33,7 @@ MORE_WORDS = {
     "explain": (),
     "explain resource": (),
     "resource copy": ("copy",),
+    "resource control": ("flush",),
     "resource move-to-group": ("spare",),
     "config rename resource": ("other",),
     "resource set": ("description=new",),

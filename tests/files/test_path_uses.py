@@ -31,7 +31,17 @@ FREE_TEXTS = {
     *("access", "description", "previous_system_id", "health_check_user", "image", "listen_addresses", "migrate_to"),
     *("network", "preferred_owners", "schedule", "site", "time_zone", "user"),
     *("asynchronous_nodes", "never_primary_nodes", "ident", "backup_schedule", "full_backup_schedule"),
-    *("endpoint", "metadata_url", "verify_schedule", "agent", "kinds", "managed_by", "sender", "server"),
+    *(
+        "endpoint",
+        "metadata_url",
+        "verify_schedule",
+        "agent",
+        "kinds",
+        "managed_by",
+        "sender",
+        "server",
+        "type_defaults",
+    ),
     *("target", "targets"),  # only some forms have a path; the code that runs such a command checks it
     *("initdb_options", "migration_options", "options"),  # only the program that gets them knows which words are paths
 }

@@ -23,6 +23,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, encode, encode_all_fields, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
+from quorate.schema import api
 from quorate.schema.api_operation import ApiRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.objects import Freshness
@@ -30,7 +31,7 @@ from quorate.schema.previews import Preview
 
 _NO_TIME: Final = Freshness(generation=0, revision=0, age_s=0.0, answered_by="")
 _VERBS: Final = {"PUT": "set", "POST": "create", "PATCH": "change", "DELETE": "delete"}
-_PATH_VERBS: Final = {"/v1/groups/{name}/destroy": "delete", "/v1/resources/{name}/group": "change the group of"}
+_PATH_VERBS: Final = {api.DESTROY_GROUP.path: "delete", api.MOVE_TO_GROUP.path: "change the group of"}
 
 
 class RawRequest(LocalValue):

@@ -338,4 +338,4 @@ async def test_operation_of_a_type_gets_its_response_and_fails_if_the_host_exits
         host.say(channel.ControlResponse(asked()[2].request_id))
         assert not (await third).problem, "a verb may return None"
         await host.hang_up()
-        assert "does not respond" in (await second).problem
+        assert "was lost" in (await second).problem

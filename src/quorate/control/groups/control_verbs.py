@@ -53,11 +53,11 @@ async def call_control_verb(
         spec, owner = _target(view, change_context.types, name)
         done = ChangeResult(id=spec.id, name=view.resource_name(spec))
         if owner != context.node:
-            raise Refused([error("resource_leaves_node", where="resource", resource=done.name)])
+            raise Refused([error("resource_leaves_node", where="resource", resource=view.resource_name(spec))])
         return with_audit(Transaction((), (), done), change_context, "control", "resource", request.verb)
 
     done = await execute(context, record, change_context)
-    response = await context.control(done.id, request.verb, request.body)
+    response, shown = await context.control(done.id, request.verb, request.body), done.name
     if response.problem:
-        raise Refused([error("control_failed", verb=request.verb, resource=done.name, why=response.problem)])
-    return ControlVerbResult(resource=done.name, verb=request.verb, result=response.body)
+        raise Refused([error("control_failed", verb=request.verb, resource=shown, why=response.problem)])
+    return ControlVerbResult(resource=shown, verb=request.verb, result=response.body)
