@@ -22,7 +22,7 @@ def test_remove_asks_first_and_names_the_data_that_stay(line: CommandLine) -> No
     line.run("remove", "db", "--dry-run")
     assert "/var/lib/postgresql/quorate (data_directory of server)" in line.printed[-1]
     assert groups(line) == ["db"]
-    assert line.run("remove", "db", "--yes") == "db: removed; its data stay\n"
+    assert line.run("remove", "db", "--yes").endswith("resource server: removed\ndb: removed; its data stay\n")
     assert "data_kept" in line.printed[-1]
     assert groups(line) == []
 

@@ -60,22 +60,20 @@ def show_type(session: Session, name: str) -> None:
 
 @resource_type.command("set")
 @click.argument("name", metavar="TYPE")
-@click.argument("properties", nargs=-1, required=True, metavar="PROPERTY=VALUE...")
+@click.argument("properties", nargs=-1, required=True, metavar="NAME=VALUE...")
 @modifying_command
 def set_type(session: Session, name: str, properties: tuple[str, ...]) -> None:
     r"""Set the default timeouts and check intervals of a resource type.
 
     The properties are pending_timeout_ms, deadlock_timeout_ms, looks_alive_poll_interval_ms and
     is_alive_poll_interval_ms. New resources get the values, and so do all resources that have the previous default.
-    `PROPERTY=` restores the value of the type's author. To see the values, run `quorate config show type TYPE`.
+    `NAME=` restores the value of the type's author. To see the values, run `quorate config show type TYPE`.
 
     \b
     Example:
       quorate resource type set generic_application pending_timeout_ms=10min
     """
-    values = parse_properties(
-        "PROPERTY=VALUE", properties, partial(find_common_property, RESOURCE_TYPE_SCHEMA.settable)
-    )
+    values = parse_properties("NAME=VALUE", properties, partial(find_common_property, RESOURCE_TYPE_SCHEMA.settable))
     wanted = ObjectPropertiesRequest(kind="type", name=name, properties=values)
     session.finish(session.change(api.SET_PROPERTIES(body=SetPropertiesRequest(objects=(wanted,)))), "changed")
 
