@@ -27,7 +27,8 @@ NODE_ADDRESS: Final = "127.0.1.1"
 READ_MORE: Final = """
 import datetime, importlib, pkgutil
 import quorate_client
-from quorate.control.queries.status import cluster_status
+from quorate_client.api.cluster import cluster_status
+from quorate_client.api.history import list_history
 
 for module in pkgutil.walk_packages(quorate_client.__path__, "quorate_client."):
     importlib.import_module(module.name)
