@@ -35,3 +35,8 @@ def test_simulation_notices_each_rule_of_an_adoption_that_is_left_out(fault: Bro
             AdoptingDatabase(seed).run()  # with all rules, the same seed finds no fault
             return
     pytest.fail(f"{CAUGHT_WITHIN} seeds have not noticed: {fault.value}")
+
+
+def test_change_that_was_copied_before_the_decision_can_be_acknowledged_after_it() -> None:
+    """A replica's confirmation reaches a deposed primary only after a failover and a decision."""
+    AdoptingDatabase(88724930).run()

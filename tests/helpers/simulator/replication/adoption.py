@@ -67,6 +67,7 @@ class AdoptingDatabase(ReplicatedDatabase):
                 return
             for one in previous:
                 one.primary = None
+            self._count_confirmations_in_transit()
         made = with_authoritative_data(
             record, AuthoritativeDataChoice(node=node.number), self.nodes, records.statuses.values()
         )
@@ -81,6 +82,16 @@ class AdoptingDatabase(ReplicatedDatabase):
         self._execute(({}, {"replication": made}))
         self.counts["decided"] += 1
         self.counts["decided without a node"] += not all(one.up for one in self.nodes.values())
+
+    def _count_confirmations_in_transit(self) -> None:
+        """Count a change as committed before the decision if its replicas have confirmed it by then.
+
+        A deposed primary can get a confirmation late. Its client cannot tell that from a response that is late itself.
+        """
+        for primary, node, has in self.messages:
+            if self.nodes[primary.node].primary is primary:
+                primary.has[node] = max(primary.has.get(node, 0), has)
+                self._acknowledge(primary)
 
     @override
     def _execute(self, write: Write) -> bool:
