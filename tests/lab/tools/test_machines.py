@@ -271,7 +271,7 @@ def test_refused_join_reports_the_reason(lab: Lab) -> None:
 
 def test_invalid_lab_commands_are_refused_with_a_reason(lab: Lab) -> None:
     for order, message in (
-        (lambda: lab.power_off(9), "there is no machine '9' → the machines are: client, node1, node2, node3"),
+        (lambda: lab.power_off(9), "there is no machine '9' → choose one of these: client, node1, node2, node3"),
         (lambda: lab.partition(1, 1), "connection of node1 with itself"),
         (lambda: lab.partition(1, "client", networks=["a"]), "no chosen network connects"),
         (lambda: lab.partition(1, 2, networks=["z"]), "there is no network 'z'"),
