@@ -28,7 +28,7 @@ from quorate.model.resources.units import unit_name_of_type
 class BackupTypes:
     """The resource types of a backup's resources. They are all loaded at the start, so make this in a thread.
 
-    Without `loads_code`, only the types that this node has anyway are known.
+    Without `loads_code`, the custom types in the backup are not loaded, and only installed types are known.
     """
 
     def __init__(self, wanted: BackupContents, types: TypeCatalogue, *, loads_code: bool) -> None:
