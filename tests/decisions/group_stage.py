@@ -23,6 +23,7 @@ from quorate.core.failover.decide import decide_group
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import FutureTimestampTracker
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
@@ -335,7 +336,7 @@ class GroupStage(Stage):
     def why(self, name: str) -> Iterator[str]:
         """Yield the rule for every node, and what the group waits for."""
         view = self.cluster.view
-        decision_time = NodeUptimeTracker().decision_time(view, self.cluster.wall_s())
+        decision_time = NodeUptimeTracker(FutureTimestampTracker()).decision_time(view, self.cluster.wall_s())
         found = explain_group(view, name, decision_time)
         for node in found.nodes:
             place = "owner" if node.owner else f"rank {node.rank}" if node.rank else "cannot"
@@ -432,7 +433,7 @@ class GroupStage(Stage):
         words = f"{humanize_identifier(state_of_group(view, group))} on {node_name(view, known.record.owner)}"
         spec = view.groups[group].record
         placement_state = PlacementState(view, self.cluster.wall_s())
-        decision_time = NodeUptimeTracker().decision_time(view, self.cluster.wall_s())
+        decision_time = NodeUptimeTracker(FutureTimestampTracker()).decision_time(view, self.cluster.wall_s())
         waits = [format_reason(view, reason) for reason in decide_group(placement_state, spec, decision_time).waits]
         order = StartOrder(view, self.cluster.wall_s()).wait_of(spec)
         if order is not None and "offline" in words and view.intent(group).persistent_state:

@@ -10,7 +10,6 @@ Only starts are affected: a running group keeps running if a group that it depen
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
 from functools import cached_property
 
 from quorate.core.eligibility.unit_control import systemd_unit_names, uncontrolled_unit_reason
@@ -37,17 +36,6 @@ class StartWait(LocalValue):
 
     reason: Reason
     until_s: float | None = None
-
-
-def start_times(view: ClusterView, groups: Iterable[str]) -> set[float]:
-    """Return the stored times of these groups from which waits count. Each is from the clock of its writer."""
-    found = set[float]()
-    for group in groups:
-        found.add(view.intent(group).online_requested_at_s)
-        if (known := view.assignments.get(group)) is not None:
-            status = view.group_status(known.record)
-            found |= {known.record.at_s, *(one.changed_at_s for one in (status.resources.values() if status else ()))}
-    return found
 
 
 class StartOrder:

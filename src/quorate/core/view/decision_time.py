@@ -5,9 +5,11 @@ The delays, windows and periods that administrators set depend on the wall clock
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Final
 
+from quorate.core.view.cluster_view import ClusterView
+from quorate.model import keys
 from quorate.model.base import LocalValue, MutableState
 
 MAX_CLOCK_SKEW_S: Final = 3.0
@@ -40,6 +42,21 @@ class FutureTimestampTracker(MutableState):
         if len(self._met_s) > MAX_TRACKED_FUTURE_TIMES:
             del self._met_s[next(iter(self._met_s))]
         return met_s
+
+
+def wait_start_times(view: ClusterView, changed: Collection[str]) -> set[float]:
+    """Return the times from which waits count, in the records with the keys `changed`. Each is its writer's time."""
+    found = set[float]()
+    for group in view.groups.keys() & {key.rpartition("/")[2] for key in changed}:
+        found.add(view.intent(group).online_requested_at_s)
+        if (known := view.assignments.get(group)) is not None:
+            status = view.group_status(known.record)
+            found |= {known.record.at_s, *(one.changed_at_s for one in (status.resources.values() if status else ()))}
+    if any(key.startswith(keys.MEMBER) for key in changed):
+        found.update(known.record.at_s for known in view.authority.members.values())
+    if keys.CLUSTER_FORMATION in changed and view.formed is not None:
+        found.add(view.formed.record.at_s)
+    return found
 
 
 def _no_time_text(_at_s: float) -> str:

@@ -10,9 +10,11 @@ from in_memory.small_views import Cluster
 from quorate.control.execution import change
 from quorate.control.groups.group import start_group
 from quorate.core.authority.step_context import CommitRequest
+from quorate.core.view.decision_time import wait_start_times
 from quorate.model import keys
 from quorate.model.cluster.membership import ClusterFormationRecord
 from quorate.model.records import Put, StorePosition, WatchEvent
+from quorate.model.resources.workload import Reason
 from quorate.node.daemon.decisions.coordinator import Coordinator
 
 Command = change.Transaction[change.ChangeResult]
@@ -80,3 +82,17 @@ def test_transaction_for_many_incompatible_groups_fits_into_the_limit_of_etcd() 
     assert request is not None
     assert len(request.guards) <= MAX_OPERATIONS
     assert again == cluster.view.groups.keys(), "the groups that did not fit come next"
+
+
+def test_new_coordinator_whose_clock_is_ahead_keeps_the_pause_between_failovers() -> None:
+    cluster, wall_s = formed(), [9000.0]
+    cluster.group(failover_threshold=1)
+    cluster.resource("r")
+    cluster.assigned(1, failovers=(1000.0,), at_s=1000.0)
+    cluster.status(gives_up=Reason(code="resource_failed_for_good", subject="r"))
+    coordinator = Coordinator(1, cluster.view, lambda: wall_s[0])
+    for at_s in wait_start_times(cluster.view, [f"{keys.ASSIGNMENT}g"]):
+        coordinator.future_times.note_written(at_s, wall_s[0])
+    assert coordinator.assign({"g"})[0] is None
+    wall_s[0] += 600
+    assert coordinator.assign({"g"})[0] is not None

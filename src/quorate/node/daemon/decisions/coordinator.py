@@ -40,6 +40,8 @@ class Coordinator:
     """Assigns groups to nodes while this node is the coordinator."""
 
     def __init__(self, node: int, view: ClusterView, wall_s: Callable[[], float]) -> None:
+        self.future_times = FutureTimestampTracker()
+        """The stored times that this node has seen on another clock, also before it became the coordinator."""
         self.next_check_s: float | None = None
         """The Unix time at which the first waiting group must be checked again."""
         self._next_maintenance_end_s: float | None = None
@@ -48,7 +50,7 @@ class Coordinator:
         self._view = view
         self._wall_s = wall_s
         self._last_wall_s = 0.0
-        self._uptimes = NodeUptimeTracker()
+        self._uptimes = NodeUptimeTracker(self.future_times)
         self._min_revision = 0
         """The revision that the cache must reach before assignments are decided again."""
         self._waiting: dict[str, float | None] = {}
@@ -180,10 +182,10 @@ class NodeUptimeTracker:
     Some delays in group placement count from these times. A new coordinator restarts the delays, which is safe.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, future_times: FutureTimestampTracker) -> None:
         self._up_since: dict[int, tuple[str, float]] = {}
         self._joining: dict[int, float] = {}
-        self._future_times = FutureTimestampTracker()
+        self._future_times = future_times
 
     def reset(self) -> None:
         """Discard the recorded times, so that every node's uptime restarts at zero."""

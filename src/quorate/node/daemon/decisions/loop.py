@@ -25,7 +25,7 @@ from quorate.core.authority.step_context import (
 from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.fencing.watchdog_proof import WatchdogTimers
 from quorate.core.group_run import BringOnline, GroupController
-from quorate.core.group_run.start_order import StartOrder, start_times
+from quorate.core.group_run.start_order import StartOrder
 from quorate.core.incidents.lease_expiry import LeaseExpiryTracker
 from quorate.core.membership.admission_rules import nodes_barred_from_joining
 from quorate.core.membership.expulsion_limit import remaining_expulsions
@@ -36,7 +36,7 @@ from quorate.core.network.paths import PathState, distant_peers
 from quorate.core.replication.replica import ReplicaState
 from quorate.core.timings.suspend_limits import SuspendLimitTracker, with_node_liveness
 from quorate.core.view.cluster_view import ClusterView
-from quorate.core.view.decision_time import FutureTimestampTracker
+from quorate.core.view.decision_time import wait_start_times
 from quorate.core.view.dirty_groups import DirtyGroups
 from quorate.model import keys
 from quorate.model.base import encode, replace
@@ -93,8 +93,8 @@ class DaemonStateMachine:
         self.hosts_ready = False
         """True if the shared host has reported its resources. Before this report, the state of no resource is known."""
         self._host_expected_at = now + 3 * RESOURCE_HOST_WAIT_S  # a busy machine gets more time before a report
-        self._wall_s, self._future_times = wall_s, FutureTimestampTracker()
         self._coordinator = Coordinator(node, self.view, wall_s)
+        self._wall_s, self._future_times = wall_s, self._coordinator.future_times
         self._common_outage = SharedOutageTracker()
         self._resets = WatchdogTimers()
         self._group_owner = LocalGroupManager(node, self.view, self.dirty, wall_s)
@@ -162,10 +162,10 @@ class DaemonStateMachine:
     def on_watch(self, position: StorePosition, changes: Iterable[WatchEvent]) -> None:
         """Apply changes from the store's watch to the cache."""
         changes = tuple(changes)
-        groups = self.view.groups.keys() & {one.key.rpartition("/")[2] for one in changes}
-        before = start_times(self.view, groups)
+        changed = [one.key for one in changes]
+        before = wait_start_times(self.view, changed)
         self.dirty.add(self.view.apply(position, changes))
-        for at_s in start_times(self.view, groups) - before:
+        for at_s in wait_start_times(self.view, changed) - before:
             self._future_times.note_written(at_s, self._wall_s())
 
     def on_outcome(self, request_id: int, outcome: Outcome, now: float) -> None:
