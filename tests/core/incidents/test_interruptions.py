@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from in_memory.small_views import Cluster
 
+from quorate.core.incidents.availability import availability_updates
 from quorate.core.incidents.interruptions import EndedInterruption, InterruptionRecorder
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.lease_expiry import LeaseExpiryStatus, LeaseGapReport
 from quorate.model.cluster.nodes import ClusterIntent
-from quorate.model.monitoring.availability import Interruption
+from quorate.model.monitoring.availability import GroupAvailability, Interruption
 from quorate.model.records import StorePosition, WatchEvent
 from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.workload import ResourceFlags, ResourceStatus
@@ -100,6 +101,18 @@ def test_network_outage_that_several_nodes_report_is_no_node_failure() -> None:
         )
         recorder.update(cluster.view, [key], 81.0)
         assert recorder.open["h"].cause == cause
+
+
+def test_node_failure_is_not_stored_while_a_second_node_can_still_report_a_network_outage() -> None:
+    cluster, recorder = watched()
+    cluster.member(2, up=False)
+    recorder.update(cluster.view, [keys.member_key(2)], 15.0)
+    back = LeaseGapReport(at_s=80.0, ago_ms=0, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
+    cluster.put(key := keys.node_status_key(3, "lapses"), LeaseExpiryStatus(resumption=back))
+    recorder.update(cluster.view, [key], 81.0)
+    known = dict.fromkeys("gh", GroupAvailability(first_s=0.0))
+    stored = [availability_updates(cluster.view, recorder, known, at_s, lambda _: ("m", 1e9)) for at_s in (85, 111)]
+    assert [list(one) for one in stored] == [[], ["h"]]
 
 
 def test_wait_for_a_lost_link_is_downtime() -> None:

@@ -84,10 +84,11 @@ def availability_updates(
     def current(group: str) -> GroupAvailability:
         return made.get(group) or known[group]
 
+    decided = view.stored_groups.keys() - recorder.undecided_groups(wall_s)
     for one in recorder.ended:
-        if one.group in view.stored_groups and _is_new(one, current(one.group)):
+        if one.group in decided and _is_new(one, current(one.group)):
             made[one.group] = with_interruption(current(one.group), one.interruption, one.until_s, month_of)
-    for group in view.stored_groups:
+    for group in filter(decided.__contains__, view.stored_groups):
         record, now = current(group), recorder.open.get(group)
         if now is None and record.open is not None:  # it ended while no node was watching
             until_s = last_state_change_s(view, group) or wall_s

@@ -136,6 +136,13 @@ class InterruptionRecorder:
             for one in self.ended
         ]
 
+    def undecided_groups(self, wall_s: float) -> set[str]:
+        """Return the groups whose node failure may still turn out to be a network outage that several nodes report."""
+        if not any(0 <= wall_s - at_s < SAME_OUTAGE_WINDOW_S for _, at_s in self._silences.values()):
+            return set()
+        known = (*self.open.items(), *((one.group, one.interruption) for one in self.ended))
+        return {group for group, one in known if one.cause == "node_failure"}
+
     def backdate(self, view: ClusterView, group: str, earlier: Interruption) -> None:
         """Replace the start time and cause of a group's latest outage with those of `earlier`."""
         now = self.open.get(group)
