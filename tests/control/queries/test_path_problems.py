@@ -182,3 +182,11 @@ def test_status_names_rp_filter_if_a_node_has_several_cluster_networks() -> None
     assert problem_texts(made) == [
         "rp_filter is 1 on node n2, so a change of the network can stall the cluster database"
     ]
+
+
+def test_staggered_reports_delay_the_warning_only_after_a_join() -> None:
+    for began_s, reported_s in ((0.0, 10.0), (100.0, 103.0)):
+        timers, cut = BlockedPairTimers(), cluster("2 13 12").view
+        timers.update(cluster("23 13 12").view, 0.0, 3.0, 7.0)
+        found = [timers.update(cut, now, 3.0, 7.0) for now in (began_s, reported_s - 0.1, reported_s)]
+        assert found == [set(), set(), {(1, 3)}]

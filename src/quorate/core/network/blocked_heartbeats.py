@@ -88,15 +88,24 @@ class BlockedPairTimers:
 
     def __init__(self) -> None:
         self._since: dict[tuple[NodePair, tuple[str, str], tuple[str, str]], float] = {}
+        self._state_since: dict[tuple[int, tuple[str, str]], float] = {}
 
-    def update(self, view: ClusterView, now: float, timeout_s: float) -> frozenset[NodePair]:
-        """Return the node pairs blocked for at least `timeout_s`. A pair's timer restarts if either node rejoins."""
-        found = {
-            (pair, _membership_state(view, pair[0]), _membership_state(view, pair[1]))
-            for pair in find_blocked_pairs(view) | find_blocked_joiners(view)
-        }
+    def update(
+        self, view: ClusterView, now: float, timeout_s: float, report_delay_s: float = 0.0
+    ) -> frozenset[NodePair]:
+        """Return the node pairs blocked for at least `timeout_s`. A pair's timer restarts if either node rejoins.
+
+        After a join, the other nodes have `report_delay_s` more to report that they hear the node.
+        """
+        states = {node: _membership_state(view, node) for node in {*view.authority.up(), *view.authority.joins}}
+        self._state_since = {key: self._state_since.get(key, now) for key in states.items()}
+        pairs = find_blocked_pairs(view) | find_blocked_joiners(view)
+        found = {(pair, _membership_state(view, pair[0]), _membership_state(view, pair[1])) for pair in pairs}
         self._since = {key: self._since.get(key, now) for key in found}
-        return frozenset(pair for (pair, _, _), since in self._since.items() if now - since >= timeout_s)
+        new = {node for (node, _), since in self._state_since.items() if now - since < timeout_s + report_delay_s}
+        return frozenset(
+            pair for (pair, _, _), since in self._since.items() if now - since >= timeout_s and new.isdisjoint(pair)
+        )
 
 
 def _membership_state(view: ClusterView, node: int) -> tuple[str, str]:

@@ -69,7 +69,7 @@ class PeerReachabilityTask:
         view.observed = replace(
             view.observed,
             blocked_pairs=self._blocked_pair_timers.update(
-                view, boot_time_s(), timings.takeover_bound_s + last_turn_s + STATUS_REPORT_DELAY_S
+                view, boot_time_s(), timings.takeover_bound_s + STATUS_REPORT_DELAY_S, last_turn_s
             ),
         )
         nodes = sorted(view.authority.voters & view.authority.joins.keys() - view.authority.up().keys())
