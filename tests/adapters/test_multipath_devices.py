@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.adapters.scsi.disks import DiskNotReservable, MultipathdClient, multipath_paths
+from quorate.adapters.scsi.disks import DiskNotReservable, MultipathdClient, multipath_device_of, multipath_paths
 
 TIMEOUT_S = 60.0
 
@@ -69,3 +69,10 @@ def test_only_a_path_that_quorate_has_disabled_is_enabled_also_by_a_later_proces
         later.enable("sdb")
         later.enable("sdb")
         assert asked.result() == [b"fail path sdb\0", b"reinstate path sdb\0", b"reinstate path sdb\0"]
+
+
+def test_path_counts_as_its_multipath_disk(tmp_path: Path) -> None:
+    described(tmp_path / "dev/block/8:0", {"holders/dm-3/dm/uuid": "mpath-36001", "holders/dm-3/dev": "253:3"})
+    described(tmp_path / "dev/block/8:16", {"holders/dm-1/dm/uuid": "LVM-x", "holders/dm-1/dev": "253:1"})
+    found = [multipath_device_of(os.makedev(8, minor), tmp_path) for minor in (0, 16)]
+    assert found == [os.makedev(253, 3), os.makedev(8, 16)]

@@ -16,6 +16,7 @@ from typing import Final, NoReturn, TypeVar
 
 from quorate.adapters.file_systems import device_number
 from quorate.adapters.kernel.address_probe import AddressProber
+from quorate.adapters.scsi.disks import multipath_device_of
 from quorate.files.path_uses import path_checks
 from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import SAME_DISK_CHECK_CODE, NodeCheck, PreflightRequest, PreflightResult
@@ -93,7 +94,8 @@ class ReadOnlyContext(RecordingContext):
 
 async def _block_device(name: str) -> int | None:
     try:
-        return device_number(await resolve_mount_source(name))
+        number = device_number(await resolve_mount_source(name))
+        return multipath_device_of(number)
     except (DeviceMissing, OSError):
         return None
 

@@ -97,6 +97,14 @@ def multipath_paths(disk: str, sysfs_path: Path) -> list[Path] | None:
     return None
 
 
+def multipath_device_of(number: int, sysfs: Path = Path("/sys")) -> int:
+    """Return the number of the multipath device of which a block device is one path, or else `number` itself."""
+    for holder in sysfs.glob(f"dev/block/{os.major(number)}:{os.minor(number)}/holders/*"):
+        if _dm_uuid(holder).startswith("mpath-"):
+            return os.makedev(*map(int, (holder / "dev").read_text().split(":")))
+    return number
+
+
 def _dm_uuid(sysfs_path: Path) -> str:
     """Return a device's device-mapper UUID, such as `mpath-...` or `LVM-...`, or "" if it has none."""
     with contextlib.suppress(FileNotFoundError):
