@@ -281,6 +281,7 @@ MISTAKES: Final = {
         "/etc/nginx/conf.d/new.conf is missing on node2 and node3",
         node=1,
     ),
+    "document root not created": Mistake("web", *removed("/var/www/html"), "/var/www/html exists on node1 and node2"),
     "unit edited on one node": Mistake(
         "shop", *edit(UNIT, f"echo LimitNOFILE=99 >>{UNIT}"), f"{UNIT} on node1 and node2 differs"
     ),

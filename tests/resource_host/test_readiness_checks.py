@@ -184,3 +184,18 @@ def test_every_built_in_type_has_a_check_and_none_crashes(*, is_running: bool) -
         requests.append(replace(request, is_running=is_running))
     findings = [finding for result in check(*requests) for finding in result.findings]
     assert not "\n".join(one.what + one.output for one in findings if one.code in {"check_ended", "type_usable"})
+
+
+def test_document_roots_are_compared_by_their_existence(tmp_path: Path) -> None:
+    for name in ("shop", "blog", "disk/www"):
+        (tmp_path / name).mkdir(parents=True)
+    lines = f'server {{ root {tmp_path}/shop; }}\n  DocumentRoot "{tmp_path}/blog"\nroot {tmp_path}/gone;\n'
+    (tmp_path / "site").write_text(f"{lines}root {tmp_path}/disk/www;\n# root {tmp_path};\n")
+    (found,) = check(replace(PROGRAM, config_paths=(f"{tmp_path}/site",)), moving_paths=(f"{tmp_path}/disk",))
+    assert {Path(name).name for name in found.items or () if str(tmp_path) in name} == {"site", "shop", "blog"}
+
+
+@pytest.mark.root
+def test_test_runs_with_a_uid_that_has_no_account() -> None:
+    (found,) = check(replace(shell("test $(id -u) = 54321"), properties={**PROGRAM.properties, "user": "54321"}))
+    assert found.findings == ()

@@ -6,6 +6,7 @@ import contextlib
 import hashlib
 import hmac
 import os
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 from itertools import islice
@@ -21,9 +22,13 @@ from quorate.model.text.formatting import printable_text
 MAX_FILES: Final = 500
 MAX_READ_BYTES: Final = 16 << 20
 """Of a larger file, only the size and the beginning are compared."""
+MAX_DOCUMENT_ROOTS: Final = 20
+"""For one file. Only their existence is compared, and not their content."""
 DIGEST_LENGTH: Final = 16
 LEFTOVERS: Final = ("*.dpkg-*", "*.ucf-*", "*.rpmnew", "*.rpmsave", "*~", "*.bak", "*.orig", "*/.*.sw?", "*/.git/*")
 """What package managers and editors leave beside a file."""
+_DOCUMENT_ROOT: Final = re.compile(rb'(?:^|[{;])[ \t]*(?:root|DocumentRoot)[ \t]+"?(/[\w/.@+-]+)', re.MULTILINE)
+"""nginx and Apache start without their document root, and then respond with errors."""
 
 
 class TooManyFiles(Exception):
@@ -57,7 +62,11 @@ def compare(selection: FileSelection, packages: Mapping[str, Package], key: byte
         raise TooManyFiles
     for path in sorted(files):
         with contextlib.suppress(OSError):  # it is gone, is no regular file, or is behind a user's symlink
-            found[printable_text(path)] = _file_item(path, files, key)
+            found[printable_text(path)], content = _file_item(path, files, key)
+            for root in (one.decode() for one in _DOCUMENT_ROOT.findall(content)[:MAX_DOCUMENT_ROOTS]):
+                if not _is_excluded(root, selection.excluded) and Path(root).is_dir():
+                    changed_s = round(Path(root).stat().st_ctime, 3)
+                    found.setdefault(root, ComparedItem(digest=_digest(key, root, b""), changed_s=changed_s))
     return found
 
 
@@ -89,14 +98,16 @@ def _files(root: str, excluded: Collection[str]) -> Iterator[str]:
         yield from (path for name in names if not _is_excluded(path := str(Path(directory, name)), excluded))
 
 
-def _file_item(path: str, files: Collection[str], key: bytes) -> ComparedItem:
+def _file_item(path: str, files: Collection[str], key: bytes) -> tuple[ComparedItem, bytes]:
     if Path(path).is_symlink() and (target := os.path.realpath(path)) in files:
         # The target has its own digest, and one change should be reported once.
-        return ComparedItem(digest=_digest(key, path, os.fsencode(target)), changed_s=round(os.lstat(path).st_ctime, 3))
-    with locate_file(path) as at, os.fdopen(open_regular_file(at.directory, at.name, os.O_RDONLY), "rb") as file:
-        status = os.fstat(file.fileno())
-        content = hashlib.sha256(file.read(min(status.st_size, MAX_READ_BYTES))).digest() + b"%d" % status.st_size
-    return ComparedItem(digest=_digest(key, path, content), changed_s=round(status.st_ctime, 3))
+        status, content, compared = os.lstat(path), b"", os.fsencode(target)
+    else:
+        with locate_file(path) as at, os.fdopen(open_regular_file(at.directory, at.name, os.O_RDONLY), "rb") as file:
+            status = os.fstat(file.fileno())
+            content = file.read(min(status.st_size, MAX_READ_BYTES))
+        compared = hashlib.sha256(content).digest() + b"%d" % status.st_size
+    return ComparedItem(digest=_digest(key, path, compared), changed_s=round(status.st_ctime, 3)), content
 
 
 def _digest(key: bytes, path: str, content: bytes) -> str:

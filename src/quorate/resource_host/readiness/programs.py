@@ -38,7 +38,10 @@ async def run_program(program: Program, timeout_s: float, group: str = "") -> Ca
     try:
         account = pwd.getpwuid(int(user)) if user.isdecimal() else pwd.getpwnam(user)
     except KeyError:
-        raise CannotStart(f"this node has no user {user}") from None
+        if not user.isdecimal():
+            raise CannotStart(f"this node has no user {user}") from None
+        # systemd accepts a UID without an account.
+        account = pwd.struct_passwd((user, "", int(user), int(user), "", "/", "/bin/sh"))
     environment = minimal_environment(account) | resource_environment() | dict(program.environment)
     if (path := shutil.which(program.arguments[0], path=environment["PATH"])) is None:
         raise CannotStart(f"{program.arguments[0]} is not installed, or is not executable")
@@ -50,7 +53,7 @@ async def run_program(program: Program, timeout_s: float, group: str = "") -> Ca
     child = ChildProgram(
         (*guard, *argv),
         user=account,
-        login_group=group or str(account.pw_gid),
+        login_group="" if account.pw_name.isdecimal() else group or str(account.pw_gid),
         timeout_s=timeout_s,
         max_bytes=MAX_OUTPUT_BYTES,
         keep_tail=True,
