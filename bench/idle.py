@@ -6,7 +6,8 @@
 The figures contain all processes of a node, also etcd, but not the programs of the groups. With `--groups 0`, no
 additional groups are measured. Prints one line per figure.
 
-With `--readiness`, it measures instead what the readiness check of ten services costs on machines with systemd.
+With `--readiness`, it measures instead what readiness checks, probes and the observation of processes cost for ten
+services on machines with systemd.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prepend_venv_to_path
+from quorate.resource_host.process_observer import TICK_S, TICKS_PER_SCAN
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 LAB = "idle"
@@ -48,6 +50,24 @@ with open_cluster() as cluster:
     request = readiness.ReadinessCheckRequest(groups=tuple(one.id for one in cluster.groups.list()))
     cluster.call(internal_api.CHECK_NODE_READINESS(sys.argv[1], body=request))
 """
+TIME_ONE_SCAN = """
+import sys, time
+from pathlib import Path
+from quorate.files.cgroups import cgroup_pids
+from quorate.files.listening import ephemeral_ports, tcp_listeners
+from quorate.resource_host.process_observer import START_SCANS, ProcessWatch
+found = [one for one in Path("/sys/fs/cgroup").rglob("*.service") if one.name.startswith(("nginx", "haproxy", "app"))]
+watches = [ProcessWatch(lambda one=one: set(cgroup_pids(one)), lambda: None) for one in [*found, found[0]]]
+for count in (START_SCANS, 60):
+    began_s = time.process_time()
+    for _ in range(count):
+        time.sleep(0.1)
+        listeners, ephemeral = tcp_listeners(), ephemeral_ports()
+        results = [one.scan(listeners, ephemeral, 0.0) for one in watches]
+assert all(one.ports for one in results)
+print((time.process_time() - began_s) / count)
+"""
+"""Prints the CPU time of one scan of the services. One unit counts twice, in place of PostgreSQL."""
 
 
 def resident_mb(pid: int) -> float:
@@ -103,30 +123,57 @@ def cpu_with_children_s(pid: int) -> float:
     return sum(map(int, stat_fields(pid)[11:15])) / os.sysconf("SC_CLK_TCK")
 
 
+def exact_cpu_percent(pid: int, seconds: float) -> float:
+    """Return the CPU use of a process in % of one core, from its CPU clock, which counts nanoseconds."""
+    clock = (~pid << 3) | 2  # as clock_getcpuclockid(3) computes it
+    before_s = time.clock_gettime(clock)
+    time.sleep(seconds)
+    return 100 * (time.clock_gettime(clock) - before_s) / seconds
+
+
 def measure_readiness(profile: str) -> None:
-    """Report the CPU time of one check of ten services, as a share of the time between two checks."""
+    """Report what ten services cost: checks on each node, probes on a standby, and scans of processes on the owner."""
     lab = Lab.create(LAB, 3, profile, namespaces=True, systemd=True)
     scenario = Scenario(lab, lambda _: None)
+
+    def run(node: str, *argv: str) -> str:
+        done = backends.run(lab.backend, lab.machine(node), argv, timeout_s=180, capture=True)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
     for node in NODES:
-        backends.run(lab.backend, lab.machine(node), shell_command(PREPARE_SERVICES), timeout_s=60).check_returncode()
+        run(node, *shell_command(PREPARE_SERVICES))
     scenario.bring_up()
-    services = ["--unit nginx", "--unit haproxy", "--postgresql", *(f"--unit app{number}" for number in range(7))]
-    for number, words in enumerate(services[: sized(10, 1)]):
-        command = f"quorate add s{number} {words} --address 10.77.9.{100 + number}/24 --preferred node2"
-        backends.run(lab.backend, lab.machine("node1"), command.split(), timeout_s=180, capture=True).check_returncode()
+    services = ["--unit nginx --health-check http://127.0.0.1/", "--unit haproxy --health-check tcp://127.0.0.1:8082"]
+    services += ["--postgresql", *(f"--unit app{n} --health-check http://127.0.0.1:900{n}/" for n in range(7))]
+    names = [f"s{number}" for number in range(sized(10, 1))]
+    for number, name in enumerate(names):
+        run(
+            "node1",
+            *f"quorate add {name} {services[number]} --address 10.77.9.1{number:02}/24 --preferred node2".split(),
+        )
     time.sleep(3 * CALMING_S)
-    for node in ("node2", "node3"):
-        (daemon,), costs_s = processes_by_role(processes(scenario, node)[0])["daemon"], list[float]()
-        for _ in range(sized(5, 1)):
+    daemons = {node: processes_by_role(processes(scenario, node)[0])["daemon"][0] for node in ("node2", "node3")}
+    checks = dict[str, float]()
+    for node, daemon in daemons.items():
+        costs_s = list[float]()
+        for _ in range(sized(3, 1)):
             before_s = cpu_with_children_s(daemon)
-            argv = (sys.executable, "-c", CHECK_ALL_GROUPS, node)
-            backends.run(lab.backend, lab.machine(node), argv, timeout_s=60).check_returncode()
+            run(node, sys.executable, "-c", CHECK_ALL_GROUPS, node)
             time.sleep(CALMING_S)
             during_s = cpu_with_children_s(daemon)
             time.sleep(CALMING_S)
             costs_s.append(max(2 * during_s - before_s - cpu_with_children_s(daemon), 0.0))  # less an idle period
-        percent = 100 * median(costs_s) / CHECK_INTERVAL_S
-        report(f"{node} ({NODES[node]}): readiness checks of ten services", percent, "% of a core", READINESS_PERCENT)
+        checks[node] = 100 * median(costs_s) / CHECK_INTERVAL_S
+    scans = 100 * float(run("node2", sys.executable, "-c", TIME_ONE_SCAN)) / (TICK_S * TICKS_PER_SCAN)
+    with_probes = exact_cpu_percent(daemons["node3"], 6 * CALMING_S)
+    for name in names:
+        run("node1", "quorate", "resource", "set", f"{name}/server", "ignored_ports=1-65535")
+    time.sleep(4 * CALMING_S)  # the change causes readiness checks
+    probes = max(with_probes - exact_cpu_percent(daemons["node3"], 6 * CALMING_S), 0.0)
+    for node, name, more in (("node2", "scans", scans), ("node3", "probes", probes)):
+        report(f"{node} ({NODES[node]}): readiness checks of ten services", checks[node], "% of a core")
+        report(f"{node} ({NODES[node]}): checks and {name}", checks[node] + more, "% of a core", READINESS_PERCENT)
 
 
 def main() -> None:
