@@ -10,6 +10,7 @@ import pytest
 from habits import HABITS, Habits
 from kit_cases import CASES, DISK, empty_disk, options_of, prepare
 from real_nodes.made_labs import quorate, run_long, seen_from_here, shown, with_systemd
+from real_nodes.readiness import check_no_false_warning
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
@@ -88,6 +89,8 @@ def test_type_is_under_control_after_the_commands_of_its_program(lab: Lab, name:
             if isinstance(command, str):
                 print("$", command, succeeds(lab, command), Path(root, "tmp/said").read_text())
                 until(f"it is under control after: {command}", is_under_control, TIMEOUT_S)
+            if command == "true":
+                check_no_false_warning(lab, "g")
         if server := habits.server or habits.processes:
             hang_is_noticed(lab, f"$(pgrep -f {shlex.quote(server)})")
             until("it is under control after a hang", is_under_control, TIMEOUT_S)

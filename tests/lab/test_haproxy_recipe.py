@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.made_labs import quorate, quorate_output, shown, voters_up, with_systemd
+from real_nodes.made_labs import group_names, quorate, quorate_output, shown, voters_up, with_systemd
+from real_nodes.readiness import check_no_false_warning
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
@@ -94,6 +95,7 @@ def test_groups_are_listed_as_the_page_shows(lab: Lab) -> None:
     expected = PAGE.partition("    $ quorate group list\n")[2].partition("\n\n")[0]
     listed = quorate_output(lab, 1, "group", "list").replace(f"node{answering(lab)}", "node1")
     assert listed.split() == expected.replace("192.0.2.10", VIRTUAL_IP).split()
+    check_no_false_warning(lab, *group_names(shown(lab, "group", "list")))
 
 
 def test_crash_of_haproxy_moves_nothing(lab: Lab) -> None:

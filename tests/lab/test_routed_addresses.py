@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from promises import check_one_owner
 from real_nodes.made_labs import namespaced, shown
+from real_nodes.readiness import check_no_false_warning
 from real_nodes.under_watch import Cluster, until
 from servers import cloud_program
 
@@ -133,6 +134,7 @@ def test_late_request_of_the_previous_owner_is_corrected_and_errors_of_aws_stop_
     )
     cluster.quorate("group start web")
     cluster.until_answered_by(place, "node1")
+    check_no_false_warning(cluster.lab, "web")
 
     cloud("2/hold")
     cluster.quorate("group move web --to node2")
@@ -166,6 +168,7 @@ def test_load_balancer_follows_the_probe_port_which_closes_with_the_lease(cluste
     cluster.until_answered_by("127.0.0.1:8000", "node1")
     cluster.quorate("group move web --to node2 --wait")
     cluster.until_answered_by("127.0.0.1:8000", "node2")
+    check_no_false_warning(cluster.lab, "web")
     cluster.lab.partition("node2", "others", networks=("a", "b"))
     cluster.until_answered_by("127.0.0.1:8000", "node1")
     check_one_owner([node for node in NODES[1:] if ":61000" in cluster.execute(node, "ss", "-Hltn")])
@@ -177,6 +180,7 @@ def test_router_follows_the_address_after_a_move_a_cut_and_a_power_loss(cluster:
     cluster.start_frr("node2")
     cluster.add("web", f"{address} 8001", f"--address {address} --mode routed")
     cluster.until_routed_to(address, "node1")
+    check_no_false_warning(cluster.lab, "web")
     cluster.quorate("group move web --to node2 --wait")
     cluster.until_routed_to(address, "node2")
     assert "node2" in cluster.fetch(f"{address}:8001")
@@ -209,6 +213,7 @@ def test_anycast_address_is_on_every_node_whose_service_runs(cluster: Routed) ->
     cluster.quorate("resource create probe --group web --type probe_port --depends-on server port=61000")
     cluster.quorate("group start web --wait")
     cluster.until_routed_to(address, *NODES)
+    check_no_false_warning(cluster.lab, "web")
     assert "node" in cluster.fetch(f"{address}:8001")
     cluster.execute("node1", "fuser", "--kill", "8001/tcp")
     cluster.until_routed_to(address, "node2", "node3")

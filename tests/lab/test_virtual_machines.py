@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from kit_cases import LIBVIRT
 from real_nodes.made_labs import namespaced, quorate, quorate_output
+from real_nodes.readiness import check_no_false_warning
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
@@ -94,6 +95,7 @@ def test_virtual_machine_moves_to_another_node_without_a_restart(lab: Lab) -> No
     quorate_output(lab, 1, "group", "move", "guests", "--to", "node2", "--wait")
     until("the guest runs on node2", lambda: "." in output_of_guest(lab, 2), TIMEOUT_S)
     assert "B" not in output_of_guest(lab, 2)
+    check_no_false_warning(lab, "guests")
 
 
 def test_machine_that_runs_already_is_not_added_on_another_node(lab: Lab) -> None:

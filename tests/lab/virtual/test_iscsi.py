@@ -11,6 +11,7 @@ from functools import partial
 import pytest
 from promises import check_nothing_lost, check_one_owner
 from real_nodes.beacons import Beacons
+from real_nodes.readiness import check_no_false_warning
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, virtual_machines
 
 from quorate.core.authority.timings import WIDE_TIMINGS
@@ -138,6 +139,7 @@ def test_nfs_client_keeps_its_lock_and_data_through_a_move_and_a_power_loss(mach
     machines.run(1, f"mkfs.ext4 -qF {DATA}")
     machines.quorate("add", "files", *share, "--disk", DATA, "--mount-point", "/srv/data", "--no-start")
     machines.quorate("group", "start", "files", "--to", "node1", "--wait")
+    check_no_false_warning(machines.try_quorate, "files")
     machines.run(3, CLIENTS)
     for name, program in {"holder": HOLDER, "rival": RIVAL}.items():
         start = f"systemd-run -u {name} -p StandardOutput=file:/run/{name}.out python3 -IS /run/{name}.py"

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 from real_nodes.beacons import Beacons
+from real_nodes.readiness import check_no_false_warning
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, virtual_machines
 
 from quorate.core.authority.timings import WIDE_TIMINGS
@@ -78,6 +79,7 @@ def test_mount_moves_and_its_writes_end_with_a_node_that_loses_all_networks(
     beacons.add("moved", holder, *MOUNT, file="/srv/data/more")
     machines.quorate("group", "move", "moved", "--to", f"node{other}", "--wait")
     beacons.until_on("moved", other)
+    check_no_false_warning(machines.try_quorate, "moved")
     machines.lab.partition(other, "others", networks=("a", "b", "san1"))
     beacons.until_on("moved", holder)
     machines.restore()

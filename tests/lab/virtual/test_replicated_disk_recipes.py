@@ -10,6 +10,7 @@ from pathlib import Path
 
 import promises
 import pytest
+from real_nodes.readiness import check_no_false_warning
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, Machines, virtual_machines
 
 pytestmark = ON_VIRTUAL_MACHINES
@@ -95,6 +96,7 @@ def test_disk_that_has_data_is_in_use_or_is_smaller_is_refused_and_stays_as_it_i
 def test_client_of_the_nfs_server_writes_on_through_a_move(machines: Machines) -> None:
     follow(machines, "An NFS server on two nodes")
     machines.run(until_protected(machines, "files"), "chmod 777 /srv/files/public")
+    check_no_false_warning(machines.try_quorate, "files")
     machines.run(3, "echo before | dd of=/mnt/file conv=fsync")
 
     machines.quorate("group", "move", "files", "--wait")
@@ -108,6 +110,7 @@ def test_mariadb_and_the_nfs_server_lose_nothing_with_the_power_of_their_node(ma
         machines.run(number, "update-rc.d mariadb remove; update-rc.d mariadb defaults; systemctl enable mariadb")
     follow(machines, "MariaDB as a unit")
     owner = until_protected(machines, "db")
+    check_no_false_warning(machines.try_quorate, "db")
     if until_protected(machines, "files") != owner:
         machines.quorate("group", "move", "files", "--wait")
     schema = (

@@ -18,6 +18,7 @@ from pathlib import Path
 
 import pytest
 from promises import check_nothing_lost, check_one_owner
+from real_nodes.readiness import check_no_false_warning
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, TIMEOUT_S, WATCHDOG, Machines, virtual_machines
 from servers.redfish import running_controller
 
@@ -187,6 +188,7 @@ def test_both_disks_accept_all_paths_of_one_node_and_none_of_the_other(machines:
     for node in (first, second):
         move(machines, node)
         check_only_writer(machines, node)
+    check_no_false_warning(machines.try_quorate, "files")
 
 
 def test_writer_gets_no_error_when_paths_return_and_fail(machines: Machines) -> None:
