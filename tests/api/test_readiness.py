@@ -17,10 +17,11 @@ from quorate.control.backup.backup import take_backup
 from quorate.control.execution.access import Caller
 from quorate.control.execution.change import ChangeResult
 from quorate.control.queries.cluster_metrics import cluster_metrics
+from quorate.control.queries.readiness import show_readiness
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.readiness import ComparedItem, Finding, ResourceReadiness
-from quorate.model.resources.workload import GroupStatus, ListeningPort, ResourceStatus
+from quorate.model.resources.workload import GroupStatus, ListeningPort, Reason, ResourceStatus
 from quorate.model.security.users import Role
 from quorate.output.cluster_summary import availability_indicator, readiness_indicator
 from quorate.schema.api_operation import NoInput
@@ -191,3 +192,32 @@ def test_console_does_not_say_all_served_beside_an_unreachable_group_or_hide_an_
     unreachable = replace(status.problems[0], code="group_unreachable", what="group web is not reached: refused")
     assert "is not reached" in repr(availability_indicator(replace(status, groups=(), problems=(unreachable,))))
     assert readiness_indicator(status) is not None
+
+
+@pytest.mark.parametrize("repair", ["group start web", "resource set web/shop restart_delay_ms=7", "file", "reboot"])
+def test_node_that_a_group_has_left_after_a_failure_is_named_until_something_changes(
+    line: CommandLine, repair: str
+) -> None:
+    world = line.world
+    line.do(make_group(world))
+    made = line.do(make_resource(world, "shop"))
+    line.run("group", "start", "web")
+    line.do(world.assign("web", 1))
+    line.do(world.report_desired_states("web"))
+    status = world.view.facts[1, world.group_id("web")].record
+    why = Reason(code="resource_failed_for_good", subject="shop", detail="no licence")
+    failed = {made.id: ResourceStatus(state="offline", failed_at_s=world.now_s)}
+    left = replace(status, incarnation="2.a", gave_up=why, resources=failed)
+    line.do(world.put((keys.group_status_key(2, status.group), left)))
+    assert "web may not start on node2, where resource shop failed" in " ".join(line.run("status").split())
+    assert "no licence" in show_readiness(world, "web").nodes[1].findings[0].what
+    if repair == "file":
+        items = {"/etc/licence": ComparedItem(digest="1", changed_s=world.now_s + 1)}
+        line.do(world.report_readiness(2, {made.id: ResourceReadiness(items=items)}))
+    elif repair == "reboot":
+        member = world.view.authority.members[2].record
+        line.do(world.put((keys.member_key(2), replace(member, incarnation="2.b"))))
+    else:
+        line.run(*repair.split())
+        line.do(world.report_desired_states("web"))
+    assert "may not start" not in line.run("status")

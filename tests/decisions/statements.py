@@ -376,6 +376,10 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
         not any(map(t.is_up, each("".join(ns))))
     ),
     r"quorate node confirm-off {N}": lambda t, n: t.last(n, LIVES) == "lost",
+    r"{G} may not start on {N}, where resource {R} failed{T}": lambda t, g, n, r, at: (
+        not t.runs(g, n) and t.is_time(at, t.times("failed", r, n))
+    ),
+    r"test the node: quorate group move {G} --to {N}": lambda t, g, n: t.is_up(n) and t.ever_failed(g, n),
     r"try another node: quorate group move {G} --to {N}": lambda t, g, n: replace(t, group=g).may_run(n),
     r"quorate node resume {N}": lambda t, n: t.asked(n) in {"paused", "drained"},
     r"quorate node maintenance {N} --off": lambda t, n: t.times("maintained", n),

@@ -207,7 +207,7 @@ def risk_indicator(forecast: Forecast) -> StatusIndicator | None:
 
 def readiness_indicator(status: ClusterStatus) -> StatusIndicator | None:
     """Return the indicator for groups that would not work on one of their nodes, or None if there are none."""
-    codes = {"node_not_ready", "replicas_cannot_connect"}
+    codes = {"node_not_ready", "failed_on_standby", "replicas_cannot_connect"}
     names = sorted({one.where.removeprefix("group.") for one in status.problems if one.code in codes})
     if len(names) == 1:
         return StatusIndicator("risk", "has a node that is not ready", f"/groups/{names[0]}", names[0])

@@ -17,7 +17,8 @@ from quorate.model.problems import Problem
 from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import BackupTimes, Lag, ReplicaRole
-from quorate.model.resources.workload import VIRTUAL_IP_PROPERTIES, DisplayResourceState, GroupState
+from quorate.model.resources.virtual_ips import VIRTUAL_IP_PROPERTIES
+from quorate.model.resources.workload import DisplayResourceState, GroupState
 from quorate.model.security.users import RoleName
 
 NodeDistance = Literal["same_subnet", "cross_subnet", "cross_site"]

@@ -33,7 +33,9 @@ class NodeReadinessView(Value, frozen=True, kw_only=True):
     node: str
     """The name of the node."""
     state: ReadinessState
-    """`unknown`: the node is down, runs Quorate 1.x, or has not finished its check. Placement treats it as ready."""
+    """`unknown`: the node is down, runs Quorate 1.x, has not finished its check, or the group has failed there.
+
+    Placement treats such a node as ready."""
     findings: tuple[FindingView, ...] = ()
     """The checks that have not passed."""
 

@@ -149,7 +149,7 @@ def test_digests_of_different_keys_are_not_compared() -> None:
 def test_node_checks_only_what_it_could_own_and_knows_what_is_elsewhere() -> None:
     cluster = running()
     cluster.resource("disk", type="file_system", stored_properties={"mount_point": "/srv/d"}, possible_owners=(1, 2))
-    cluster.resource("ip", type="ip_address", stored_properties={"address": "192.0.2.1"})
+    cluster.resource("ip", type="ip_address", stored_properties={"address": "192.0.2.1/24"})
     cluster.resource("r", depends_on=(("disk",), ("ip",)))
     cluster.status()
     owner, standby, other = (plan_checks(cluster.view, node, "k", ["g"]) for node in (1, 2, 3))

@@ -37,6 +37,7 @@ from quorate.core.placement.filters import (
     violated_constraint,
 )
 from quorate.core.placement.state import EVACUATION_REASON_CODES, PlacementState
+from quorate.core.readiness.past_failures import past_failures
 from quorate.core.view.clones import healthy_instance_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name
@@ -145,7 +146,8 @@ def start_group(
     is_whole = not intent.stopped_on and len(healthy_instance_nodes(view, spec.id)) == len(
         view.instances.get(spec.id, ())
     )
-    if intent.persistent_state and not intent.own_states and state_of_group(view, spec.id) == "online" and is_whole:
+    is_started = intent.persistent_state and not intent.own_states and state_of_group(view, spec.id) == "online"
+    if is_started and is_whole and not past_failures(view, spec.id):
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     wanted = replace(
         intent,

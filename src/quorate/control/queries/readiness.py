@@ -7,9 +7,12 @@ from typing import Final
 
 from quorate.control.execution.lookup import find_group, find_or_refuse
 from quorate.control.execution.read_context import ReadContext, cache_freshness
+from quorate.control.local_time import format_time_suffix
+from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.readiness import could_own, current_result, node_readiness, status_on_node
 from quorate.core.readiness.drift import Difference, describe_difference, group_drift
+from quorate.core.readiness.past_failures import past_failures
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, warning
@@ -46,7 +49,7 @@ def _node_view(view: ClusterView, group: str, node: int, *, with_output: bool) -
     found, members = node_readiness(view, group, node), view.resources_of.get(group, {}).values()
     results = [(spec, current_result(view, spec.id, node)) for spec in members]
     skipped = [(spec, one) for spec, result in results if result for one in result.findings if not one.is_checked]
-    findings = (
+    findings = [
         FindingView(
             resource=spec.name,
             code=one.code,
@@ -55,8 +58,12 @@ def _node_view(view: ClusterView, group: str, node: int, *, with_output: bool) -
             output=one.output if with_output else "",
         )
         for spec, one in (*found.failures, *skipped)
-    )
+    ]
     is_known = node in view.authority.up() and all(result is not None for _, result in results)
+    if (past := past_failures(view, group).get(node)) is not None and not found.failures:
+        what = f"it has not run on this node since it failed there: {past.detail}"
+        findings.append(FindingView(resource=past.resource.name, code="past_failure", result="not_checked", what=what))
+        is_known = False
     return NodeReadinessView(
         node=node_name(view, node),
         state="not_ready" if found.is_unready else "ready" if is_known else "unknown",
@@ -68,11 +75,20 @@ def readiness_warnings(view: ClusterView, wall_s: float, *, with_output: bool) -
     """Return the warnings about unready nodes and drift, for the groups that should be online."""
     reported = {resource for known in view.readiness.values() for resource in known.record.resources}
     groups = {view.resources[resource].record.group for resource in reported & view.resources.keys()}
+    groups |= {
+        group for (_, group), known in view.facts.items() if known.record.gave_up and group in view.stored_groups
+    }
     specs = (view.groups[own].record for own in groups & view.groups.keys() if should_group_be_online(view.intent(own)))
     found = [
         warnings
         for spec in sorted(specs, key=lambda spec: (-spec.priority, spec.name))
-        if (warnings := [*_unready_warnings(view, spec, with_output=with_output), *_drift_warning(view, spec, wall_s)])
+        if (
+            warnings := [
+                *_unready_warnings(view, spec, with_output=with_output),
+                *_past_failure_warning(view, spec, wall_s),
+                *_drift_warning(view, spec, wall_s),
+            ]
+        )
     ]
     more = len(found) - MAX_GROUPS_WITH_WARNINGS
     rest = [warning("more_not_ready", where="cluster", count=pluralize(more, "more group"))] if more > 0 else []
@@ -114,6 +130,23 @@ def _has_failed_on(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     """Return True if the status already reports that the resource has really failed on the node."""
     status = status_on_node(view, spec, node)
     return status is not None and status.state in {"failed", "cannot_anywhere"}
+
+
+def _past_failure_warning(view: ClusterView, group: GroupSpec, wall_s: float) -> Iterator[Problem]:
+    failures = past_failures(view, group.id)
+    nodes = [node for node in failures if not node_readiness(view, group.id, node).failures]
+    if nodes and not is_out_of_service(view, group.id):  # the error about an outage says enough
+        last = failures[node := max(nodes, key=lambda one: failures[one].at_s)]
+        yield warning(
+            "failed_on_standby",
+            where=f"group.{group.name}",
+            group=group.name,
+            nodes=join_names([node_name(view, one) for one in nodes]),
+            resource=last.resource.name,
+            at=format_time_suffix(view, wall_s, last.at_s),
+            detail=last.detail,
+            node=node_name(view, node),
+        )
 
 
 def _drift_warning(view: ClusterView, group: GroupSpec, wall_s: float) -> Iterator[Problem]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ipaddress import ip_address, ip_interface
+from ipaddress import ip_address
 
 from quorate.control.execution.group_state import display_status
 from quorate.core.failover.maintenance import find_maintenance
@@ -11,7 +11,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.clones import strip_instance_suffix
-from quorate.model.resources.node_overrides import without_overrides
+from quorate.model.resources.node_overrides import effective_values
+from quorate.model.resources.virtual_ips import virtual_ip
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.text.formatting import join_names
 
@@ -38,23 +39,22 @@ def unserved_client_problems(view: ClusterView, wall_s: float) -> list[Problem]:
         if known.record.phase == "run" and find_maintenance(view, group, known.record.owner, wall_s) is None:
             for spec in view.resources_of.get(group, {}).values():
                 found += _process_problems(view, spec, node_name(view, known.record.owner))
-            found += _unused_address_warning(view, group, node_name(view, known.record.owner))
+            found += _unused_address_warning(view, group, known.record.owner)
     return found
 
 
-def _unused_address_warning(view: ClusterView, group: str, node: str) -> list[Problem]:
+def _unused_address_warning(view: ClusterView, group: str, owner: int) -> list[Problem]:
     """Warn if a group has a virtual IP, but all its ports are open only at addresses that do not move with it."""
     members = view.resources_of.get(group, {}).values()
-    addresses = [one.properties for one in members if one.type == "ip_address"]
-    # A routed address is often the target of a redirection, and an overridden one differs between nodes.
-    if not addresses or any(one.get("mode", "arp") != "arp" or without_overrides(one) != one for one in addresses):
-        return []
+    addresses = [one for one in members if one.type == "ip_address"]
+    if not addresses or any(effective_values(one.properties, str(owner)).get("mode") == "routed" for one in addresses):
+        return []  # a routed address is often the target of a redirection
     statuses = [(spec, display_status(view, spec)) for spec in members]
     ports = [(spec, port) for spec, status in statuses for port in status.ports]
-    virtual = [ip_interface(str(one["address"])).ip for one in addresses]
+    virtual = [virtual_ip(one, owner) for one in addresses]
     if not ports or any(status.working_state != "online" or status.missing_ports for _, status in statuses):
         return []
-    if any((at := ip_address(port.address)).is_unspecified or at in virtual for _, port in ports):
+    if any(ip_address(port.address).is_unspecified or port.address in virtual for _, port in ports):
         return []
     spec, own = ports[0][0], [port for one, port in ports if one is ports[0][0]]
     return [
@@ -62,9 +62,9 @@ def _unused_address_warning(view: ClusterView, group: str, node: str) -> list[Pr
             "virtual_ip_unused",
             where=f"group.{view.group_name(group)}",
             resource=view.resource_name(spec),
-            node=node,
+            node=node_name(view, owner),
             ports=join_names([one.text for one in own]),
-            address=join_names([str(one) for one in virtual], "or"),
+            address=join_names(virtual, "or"),
             ignored=_ignored_with(spec, *(one.port for one in own)),
         )
     ]

@@ -13,6 +13,7 @@ from quorate.core.group_run.resource_tracker import ResourceTracker
 from quorate.model.resources.workload import STOPPED_STATES, GroupIntent, Reason, ResourceSpec
 from quorate.model.text.formatting import pluralize
 
+REQUESTED_FAILURE: Final = "requested this failure"
 REPEAT_FAILURE_WINDOW_S: Final = 3600.0
 """If something inside a resource fails twice within this many seconds, the resource gets no restart."""
 
@@ -40,7 +41,7 @@ def terminate_failed_resources(
         request = intent.fail.get(resource)
         if request is not None and request.number == number and request.id != run.last_fail_request:
             run.last_fail_request = request.id
-            run.fail(f"{request.author or 'somebody'} requested this failure")
+            run.fail(f"{request.author or 'somebody'} {REQUESTED_FAILURE}")
         elif not run.failing and run.flags.embedded and _recovers(spec) and resource not in ignored_failures:
             again = run.embedded_at is not None and now - run.embedded_at < REPEAT_FAILURE_WINDOW_S
             run.embedded_at = now

@@ -30,6 +30,7 @@ from quorate.model.resources.workload import (
     Assignment,
     GroupIntent,
     GroupStatus,
+    Reason,
     ResourceFlags,
     ResourceSpec,
     ResourceState,
@@ -50,6 +51,7 @@ class GroupController:
         self._cleared = 0
         self._is_first_start = False
         """True if the group has not worked since it was created, or since a user started it."""
+        self._gave_up: Reason | None = None
 
     @property
     def is_initialized(self) -> bool:
@@ -59,6 +61,7 @@ class GroupController:
     def restore(self, status: GroupStatus, now: float, wall_s: float = 0.0) -> None:
         """Restore the group's state from its last stored status, after a daemon restart."""
         self._number, self._cleared = status.number, status.clear_failures
+        self._gave_up = status.gives_up or status.gave_up
         for resource, known in status.resources.items():
             self.resources.setdefault(resource, ResourceTracker()).restore(known, now, wall_s)
 
@@ -220,13 +223,16 @@ class GroupController:
         why_leave = failover_reason(
             members, self.resources, wanted, resource_order, is_first_start=self._is_first_start
         )
+        if not stopping:
+            self._gave_up = None if in_maintenance else why_leave
         status = GroupStatus(
             group=self.group,
             incarnation=assignment.incarnation,
             number=assignment.number,
             resources={r: run.status(now, wall_s) for r, run in sorted(self.resources.items())},
             stopped=stopping and self.is_stopped(),
-            gives_up=None if stopping or in_maintenance else why_leave,
+            gives_up=None if stopping else self._gave_up,
+            gave_up=self._gave_up if stopping else None,
             is_first_start=why_leave is not None and self._is_first_start,
             clear_failures=intent.clear_failures,
         )

@@ -20,7 +20,8 @@ from quorate.model.monitoring.service_probes import ProbeFailure
 from quorate.model.resources.clones import instance_id
 from quorate.model.resources.health_check import HttpCheck, TcpCheck, parse_health_check
 from quorate.model.resources.node_overrides import effective_values
-from quorate.model.resources.workload import VIRTUAL_IP_PROPERTIES, Assignment, ResourceSpec, should_be_online
+from quorate.model.resources.virtual_ips import normal_address, virtual_ip
+from quorate.model.resources.workload import Assignment, ResourceSpec, should_be_online
 
 CLIENT_PORTS: Final = {"nfs_share": 2049, "postgresql": 5432, "redis": 6379, "samba_share": 445}
 """The built-in types that declare a port for clients, each with the default of its property `port`."""
@@ -54,7 +55,7 @@ def probe_targets(view: ClusterView, assignment: Assignment) -> list[ProbeTarget
     """Return the declared ports of a group at its virtual IPs, whatever the state of the group."""
     group = view.stored_groups.get(assignment.group)  # instances share their address with the probing node
     members = view.resources_of.get(assignment.group, {}).values()
-    addresses = [address for spec in members if (address := _virtual_ip(spec, assignment.owner))]
+    addresses = [address for spec in members if (address := virtual_ip(spec, assignment.owner))]
     if group is None or not addresses:
         return []
     clones = (view.cloned_groups.get(name.casefold()) for name in group.record.needs_instance_of)
@@ -64,33 +65,19 @@ def probe_targets(view: ClusterView, assignment: Assignment) -> list[ProbeTarget
     return [one for one in found if not one.resource.ignores_port(one.port)]
 
 
-def _virtual_ip(spec: ResourceSpec, owner: int) -> str:
-    name = VIRTUAL_IP_PROPERTIES.get(spec.type)
-    return _normal_address(str(effective_values(spec.properties, str(owner)).get(name, ""))) if name else ""
-
-
-@functools.lru_cache(maxsize=4096)
-def _normal_address(text: str) -> str:
-    """Return an IP address in its shortest form and without a prefix length, or "" if `text` is none."""
-    try:
-        return str(ipaddress.ip_interface(text).ip)
-    except ValueError:
-        return ""
-
-
 def _targets(spec: ResourceSpec, address: str, owner: int) -> Iterator[ProbeTarget]:
     key, port = f"{spec.id} {address}", 0
     if isinstance(check := parse_health_check(spec.health_check), HttpCheck | TcpCheck):
         endpoint, url = (check.endpoint, check.url) if isinstance(check, HttpCheck) else (check, "")
         host = endpoint.host.lower()
-        named = _normal_address("::1" if host == "localhost" else host)
+        named = normal_address("::1" if host == "localhost" else host)
         if named in {"", address} or ipaddress.ip_address(named).is_loopback:
             port = endpoint.port
             yield ProbeTarget(_digest(f"{key} {spec.health_check}"), spec, address, port, url, "" if named else host)
     if spec.type in CLIENT_PORTS:
         values = effective_values(spec.properties, str(owner))
         declared = int(str(values.get("port") or CLIENT_PORTS[spec.type]))
-        if declared != port and _normal_address(str(values.get("address", ""))) in {"", address}:
+        if declared != port and normal_address(str(values.get("address", ""))) in {"", address}:
             yield ProbeTarget(_digest(f"{key} {declared}"), spec, address, declared)
 
 
@@ -105,7 +92,7 @@ def should_respond(view: ClusterView, assignment: Assignment, target: ProbeTarge
         return False
     server = spec.id if spec.group == assignment.group else instance_id(spec.id, owner)
     members = view.resources_of[assignment.group]
-    needed = {server, *(own for own, one in members.items() if _virtual_ip(one, owner) == target.address)}
+    needed = {server, *(own for own, one in members.items() if virtual_ip(one, owner) == target.address)}
     if not needed <= view.resources.keys():
         return False
     for resource in (

@@ -15,9 +15,9 @@ from quorate.model.resources.clones import instance_id
 from quorate.model.resources.dependency import referenced_resources, transitive_closure
 from quorate.model.resources.node_overrides import effective_values, without_overrides
 from quorate.model.resources.readiness import ReadinessRequest
+from quorate.model.resources.virtual_ips import VIRTUAL_IP_PROPERTIES, virtual_ip
 from quorate.model.resources.workload import TRANSITIONAL_STATES, ResourceSpec
 
-_ADDRESS_PROPERTIES: Final = {"ip_address": "address", "ocf:heartbeat:IPaddr2": "ip", "ocf:heartbeat:IPaddr": "ip"}
 _MOUNT_POINT_PROPERTIES: Final = {"file_system": "mount_point", "ocf:heartbeat:Filesystem": "directory"}
 _PATH_PROPERTIES: Final = _MOUNT_POINT_PROPERTIES | {"ocf:heartbeat:symlink": "link"}
 
@@ -61,7 +61,7 @@ def _request(view: ClusterView, spec: ResourceSpec, node: int) -> ReadinessReque
         secret_names=tuple(sorted(spec.secrets)),
         is_running=is_running,
         waits_for=tuple(
-            one.name for one in waits_for if one.type not in _ADDRESS_PROPERTIES and not is_online_on(view, one, node)
+            one.name for one in waits_for if one.type not in VIRTUAL_IP_PROPERTIES and not is_online_on(view, one, node)
         ),
         peers={one.record.name: one.record.fabric_address for own, one in sorted(view.nodes.items()) if own in peers},
         ports=() if is_running else _ports(view, spec, node),
@@ -100,9 +100,8 @@ def absent_paths_and_addresses(view: ClusterView, node: int) -> tuple[str, ...]:
     found = set[str]()
     for known in view.stored_resources.values():
         if not is_online_on(view, spec := known.record, node):
-            address = effective_values(spec.properties, str(node)).get(_ADDRESS_PROPERTIES.get(spec.type, ""))
-            found.update(_paths(spec, node), [str(address)] if address else [])
-    return tuple(sorted(found))
+            found.update(_paths(spec, node), [virtual_ip(spec, node)])
+    return tuple(sorted(found - {""}))
 
 
 def _paths(spec: ResourceSpec, node: int) -> Iterator[str]:

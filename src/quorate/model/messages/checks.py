@@ -45,6 +45,12 @@ PROBLEMS: Final[Messages] = {
         remedy="make the nodes equal, and see all differences: quorate validate --group {group!q}; or accept them: "
         "quorate group set {group!q} --accept-drift",
     ),
+    "failed_on_standby": Message(
+        "{group} may not start on {nodes}, where resource {resource} failed{at:[ at TIME]}: {detail}",
+        cause="The group has left the node after this failure, and nothing that Quorate compares has changed there.",
+        remedy="fix that, and test the node: quorate group move {group!q} --to {node!q} --wait; or forget the failure: "
+        "quorate group start {group!q}",
+    ),
     "label_in_use": Message(
         "group {group} runs on {node}, and needs its label {label}",
         cause="A group runs only on nodes with all labels in its `needs_labels`.",

@@ -51,7 +51,7 @@ class ResourceReadiness(Value, frozen=True, kw_only=True):
     file_owners: dict[str, str] = {}
     """The users that own files on a mounted file system, each with its id as `UID:GID`."""
     was_running: bool = False
-    """True if the resource was running on the node during a check that has findings."""
+    """True if a check has failed while the resource ran on the node. That the resource runs then disproves nothing."""
 
 
 class ReadinessStatus(Value, frozen=True, kw_only=True):

@@ -40,9 +40,6 @@ offline while the replicas report their positions, to *choose* a primary."""
 SeparationLevel = Literal["node", "fault_domain", "site"]
 
 
-VIRTUAL_IP_PROPERTIES: Final = {"ip_address": "address", "ocf:heartbeat:IPaddr2": "ip"}
-"""The resource types that provide a virtual IP, each with the property that holds it."""
-
 MAX_STANDBYS: Final = 63
 """Maximum number of standby replicas. This value means one on every possible owner."""
 
@@ -489,6 +486,8 @@ class GroupStatus(Value, frozen=True, kw_only=True):
     assignment."""
     gives_up: Reason | None = None
     """The reason why the owner cannot keep the group. The coordinator should then move it to another node."""
+    gave_up: Reason | None = None
+    """What `gives_up` was when the stop order came. It stays when the group has left the node."""
     is_first_start: bool = False
     """True if the owner gives up a group that has not worked since it was brought online."""
     intent: int = 0
