@@ -379,6 +379,7 @@ def test_status_names_the_node_and_the_cause_and_nothing_moves(lab: Lab, name: s
     try:
         quorate(lab, 2, "validate", "--group", mistake.group)
         until_named(lab, mistake.node, mistake.cause)
+        assert "valkey" not in str(problems(lab))  # no machine has it
     finally:
         shell(lab, mistake.node, mistake.undo)
         quorate(lab, 2, "validate", "--group", mistake.group)
