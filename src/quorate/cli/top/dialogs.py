@@ -19,7 +19,7 @@ from quorate.cli.top.rows import STATE_ICONS
 from quorate.client import AsyncCluster, CallFailed
 from quorate.model.problems import Problem, Refused
 from quorate.model.text.formatting import printable_text
-from quorate.output.actions import ACTIONS, ActionEffects, ObjectKind, action_effects, command_line
+from quorate.output.actions import ACTIONS, ActionEffects, ObjectKind, action_effects, command_line, menu_actions
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse
 
@@ -96,9 +96,9 @@ class ActionMenu(Dialog[str]):
             yield OptionList(
                 *(
                     Option(Content(f"{action.title.replace('{}', self._object)}…"), verb)
-                    for (kind, verb), action in ACTIONS.items()
+                    for verb, _ in menu_actions(self._kind)
                     # An irreversible action needs the typed name, for which this dialog does not ask.
-                    if kind == self._kind and action.is_in_menus and not action.is_irreversible
+                    if not (action := ACTIONS[self._kind, verb]).is_irreversible
                 ),
                 compact=True,
             )
