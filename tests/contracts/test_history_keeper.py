@@ -17,7 +17,7 @@ from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.messages import StatusResponse
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Put, StorePosition
-from quorate.node.tasks.compaction import (
+from quorate.node.tasks.database.compaction import (
     HISTORY_RETENTION_S,
     CompactionTask,
     RevisionHistory,
@@ -98,7 +98,7 @@ async def test_only_the_coordinator_deletes_history_and_the_newest_values_stay(e
 async def test_full_store_accepts_changes_again_although_its_member_is_the_leader(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.node.tasks.compaction.DEFRAG_THRESHOLD_BYTES", MIB)
+    monkeypatch.setattr("quorate.node.tasks.database.compaction.DEFRAG_THRESHOLD_BYTES", MIB)
     quota_bytes = 8 * MIB
     with running_members(tmp_path, ["one"], quota_bytes=quota_bytes) as members:
         endpoint = members.client_url("one")

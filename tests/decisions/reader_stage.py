@@ -37,7 +37,7 @@ from quorate.model.resources.health_check import HealthCheckResult
 from quorate.model.resources.probation import health_check_digest
 from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, Lag, ReplicaDetails, ReplicationRecord
 from quorate.model.resources.workload import ResourceFlags
-from quorate.node.tasks.alerts import build_alert_message
+from quorate.node.tasks.monitoring.alerts import build_alert_message
 from quorate.output.render import plain_lines
 from quorate.output.views import to_page
 from quorate.runtime.overriding import override

@@ -35,7 +35,7 @@ from quorate.model.resources.registered_type import (
 from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.daemon.resource_types import InstalledTypes
-from quorate.node.tasks.type_reports import TypeReportTask, write_type_files
+from quorate.node.tasks.resources.type_reports import TypeReportTask, write_type_files
 from quorate.resources.loading.custom_types import TypeLoadError, load_manifest_from_source, types_directory
 from quorate.schema.resource_types import RegisterTypeRequest
 

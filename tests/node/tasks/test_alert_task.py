@@ -24,7 +24,7 @@ from quorate.core.alerts.cluster_alerts import ALERT_DELAY_S
 from quorate.model import keys
 from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem, error
-from quorate.node.tasks.alerts import AlertTask
+from quorate.node.tasks.monitoring.alerts import AlertTask
 from quorate.ports.alerts import AlertMessage
 from quorate.runtime.overriding import override
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver

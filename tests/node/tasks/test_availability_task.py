@@ -18,7 +18,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord, SuspicionRecord
 from quorate.model.resources.workload import ResourceState, ResourceStatus
-from quorate.node.tasks.availability import AvailabilityTask
+from quorate.node.tasks.monitoring.availability import AvailabilityTask
 from quorate.output.availability import availability_page
 from quorate.output.page import Page
 from quorate.schema.changes import PropertyChange

@@ -23,9 +23,9 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.config.paths import FilePaths
-from quorate.node.tasks import checkpoints as checkpoint_keeper
-from quorate.node.tasks.checkpoint_store import read_stored_checkpoint
-from quorate.node.tasks.checkpoints import CheckpointCipher, CheckpointTask, UnusableCheckpointError
+from quorate.node.tasks.resources import checkpoints as checkpoint_keeper
+from quorate.node.tasks.resources.checkpoint_store import read_stored_checkpoint
+from quorate.node.tasks.resources.checkpoints import CheckpointCipher, CheckpointTask, UnusableCheckpointError
 from quorate.ports.store import StoreUnavailable
 from quorate.schema.groups import NewGroup
 from quorate.schema.resources import NewCheckpoint, NewResource

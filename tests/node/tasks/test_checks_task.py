@@ -16,8 +16,8 @@ from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.records import Delete, Put
-from quorate.node.tasks.check_targets import CheckProber
-from quorate.node.tasks.checks import NodeCheckTask
+from quorate.node.tasks.monitoring.check_targets import CheckProber
+from quorate.node.tasks.monitoring.checks import NodeCheckTask
 
 
 async def problem_of(*targets: str, timeout_ms: int = 20_000, user: str = getpass.getuser()) -> str:

@@ -14,7 +14,7 @@ from in_memory.task_context import GivenContext
 from quorate.model.quorum.store_member import NearlyFullDisk
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.daemon.resource_types import InstalledTypes
-from quorate.node.tasks.disk_space import (
+from quorate.node.tasks.monitoring.disk_space import (
     DATA_DISK_ENOUGH_FREE_BYTES,
     DiskSpaceTask,
     data_directories,

@@ -17,7 +17,7 @@ from quorate.control.history.past_changes import list_history
 from quorate.control.nodes.drills import list_drills, start_drill, stop_drill
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model.resources.properties import PropertyValue
-from quorate.node.tasks.drills import DrillTask
+from quorate.node.tasks.cluster.drills import DrillTask
 from quorate.schema.changes import PropertyChange
 from quorate.schema.drills import NewDrill
 from quorate.wire.sentinel_channel import InjectFailure

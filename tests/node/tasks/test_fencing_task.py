@@ -26,7 +26,7 @@ from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, Mem
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Put, WatchEvent
 from quorate.model.security.secret import fence_associated_data
-from quorate.node.tasks.fencing import SELF_FENCE_GRACE_S, FencingTask
+from quorate.node.tasks.cluster.fencing import SELF_FENCE_GRACE_S, FencingTask
 from quorate.ports.fencing import FenceAgentResult
 
 KEYS = generate_key()

@@ -19,7 +19,7 @@ from quorate.core.incidents.planned_moves import MOVE_QUIET_PERIOD_S
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
-from quorate.node.tasks.incidents import MAX_PLANNED_MOVE_RECORDS, IncidentTask
+from quorate.node.tasks.monitoring.incidents import MAX_PLANNED_MOVE_RECORDS, IncidentTask
 from quorate.output.changes import change_entry
 from quorate.output.times import DisplayClock
 from quorate.schema.groups import MoveRequest

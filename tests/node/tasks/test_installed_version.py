@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from quorate.node.daemon.upgrade import UpgradeRefused, installed_python_path
-from quorate.node.tasks.installed_version import installed_version
+from quorate.node.tasks.cluster.installed_version import installed_version
 
 
 def test_node_reports_the_version_that_its_next_start_will_use(tmp_path: Path) -> None:

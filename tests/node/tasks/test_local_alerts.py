@@ -23,9 +23,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error
-from quorate.node.tasks.alerts import AlertTask
-from quorate.node.tasks.local_alerts import LocalAlertTask
-from quorate.node.tasks.monitor_heartbeats import MonitorHeartbeatTask
+from quorate.node.tasks.monitoring.alerts import AlertTask
+from quorate.node.tasks.monitoring.local_alerts import LocalAlertTask
+from quorate.node.tasks.monitoring.monitor_heartbeats import MonitorHeartbeatTask
 from quorate.ports.store import StoreAlarm
 from quorate.runtime.clock import boot_time_s
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver

@@ -13,7 +13,7 @@ from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.quorum.store_member import EtcdMemberStatus
-from quorate.node.tasks.peer_reachability import (
+from quorate.node.tasks.monitoring.peer_reachability import (
     MAX_MISSED_ETCD_PROBES,
     MIN_ETCD_PROBE_INTERVAL_TICKS,
     PeerReachabilityTask,

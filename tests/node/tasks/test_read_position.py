@@ -12,7 +12,7 @@ from in_memory.task_context import GivenContext
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster.membership import ClusterFormationRecord
-from quorate.node.tasks.read_position import LastReadRevision, LastReadRevisionTask
+from quorate.node.tasks.database.read_position import LastReadRevision, LastReadRevisionTask
 
 READ = LastReadRevision(generation=1, revision=100, formed=40)
 

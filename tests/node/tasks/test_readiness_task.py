@@ -15,7 +15,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 
 from quorate.core.placement.readiness import current_result
-from quorate.node.tasks.readiness import ReadinessTask
+from quorate.node.tasks.monitoring.readiness import ReadinessTask
 
 pytestmark = pytest.mark.slow
 PROGRAM = {"command_line": "/bin/sleep 9", "user": pwd.getpwuid(os.geteuid()).pw_name}

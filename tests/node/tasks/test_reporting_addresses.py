@@ -8,7 +8,7 @@ from in_memory.task_context import GivenContext
 
 from quorate.model import keys
 from quorate.model.cluster.membership import JoinRequest, MemberRecord, MemberState
-from quorate.node.tasks.networks import NetworkTask
+from quorate.node.tasks.cluster.networks import NetworkTask
 
 OWN = "1.own"
 

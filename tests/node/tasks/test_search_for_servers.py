@@ -22,7 +22,7 @@ from quorate.model import keys
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.replication import AuthoritativeDataChoice, ReplicationRecord
-from quorate.node.tasks.unmanaged_servers import (
+from quorate.node.tasks.resources.unmanaged_servers import (
     CLUSTER_JOIN_GRACE_PERIOD_S,
     SERVER_STOP_GRACE_PERIOD_S,
     STOPPED_SERVER_REPORT_TTL_S,

@@ -31,7 +31,7 @@ from quorate.model.resources.workload import (
     ResourceSpec,
     ResourceStatus,
 )
-from quorate.node.tasks.service_probes import MIN_FAILURES, ROUNDS_PER_PROBE, ServiceProbeTask, try_target
+from quorate.node.tasks.monitoring.service_probes import MIN_FAILURES, ROUNDS_PER_PROBE, ServiceProbeTask, try_target
 
 VIRTUAL_IP = "127.0.1.80"
 PASSES = ResourceFlags(check=HealthCheckResult(check_id="c", state="passing", has_passed=True))

@@ -32,9 +32,9 @@ from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.problems import Refused
 from quorate.model.records import CommitResult, Guard, StoreSnapshot, Write
 from quorate.node.config.paths import FilePaths
-from quorate.node.tasks.backups import BackupTask
-from quorate.node.tasks.retention import RetentionTask
-from quorate.node.tasks.store_snapshot import StoreSnapshotTask
+from quorate.node.tasks.database.backups import BackupTask
+from quorate.node.tasks.database.retention import RetentionTask
+from quorate.node.tasks.database.store_snapshot import StoreSnapshotTask
 from quorate.ports.store import StoreAlarm
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.schema.changes import PropertyChange

@@ -12,7 +12,7 @@ from in_memory.task_context import GivenContext
 
 from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.node.daemon.resource_types import InstalledTypes
-from quorate.node.tasks.type_reports import TypeReportTask
+from quorate.node.tasks.resources.type_reports import TypeReportTask
 
 OWN = """
 from quorate.model.base import replace

@@ -1,7 +1,7 @@
 """Refuse a disk that is already in use by a resource or as the quorum disk.
 
 The rule compares only device names. The nodes detect different names for the same disk: before a change, and again
-before each start (`node.tasks.disk_claims`).
+before each start (`node.tasks.resources.disk_claims`).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Records of alerts and their receivers.
 
-`core.alerts.cluster_alerts` decides what raises an alert and who gets it, and `node.tasks.alerts` delivers it.
+`core.alerts.cluster_alerts` decides what raises an alert and who gets it. `node.tasks.monitoring.alerts` sends it.
 """
 
 from __future__ import annotations

@@ -31,7 +31,7 @@ from quorate.node.log import log
 from quorate.node.quorum.light_witness_config import light_witness_problems
 from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.node.quorum.witness_check import check_witness_reachable
-from quorate.node.tasks.disk_claims import quorum_disk_conflicts
+from quorate.node.tasks.resources.disk_claims import quorum_disk_conflicts
 from quorate.node.validation.facts import collect_facts, mtu_by_address, priority_warnings, resolve_host_names
 from quorate.node.validation.probes import send_probes
 from quorate.ports.alerts import AlertSender

@@ -19,8 +19,8 @@ from quorate.model.problems import error
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.disk_claims import claim_disks
-from quorate.node.tasks.group_keys import KEYS_URL_PATH, NODE_ATTRIBUTES_URL_PREFIX, GroupKeyValueHandler
+from quorate.node.tasks.resources.disk_claims import claim_disks
+from quorate.node.tasks.resources.group_keys import KEYS_URL_PATH, NODE_ATTRIBUTES_URL_PREFIX, GroupKeyValueHandler
 from quorate.ports.store import StoreError, StoreUnavailable
 from quorate.runtime.threads import ThreadLimiter, in_thread, use_thread_limiter
 from quorate.wire.host_channel import RequestToCluster

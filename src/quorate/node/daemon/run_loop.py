@@ -29,7 +29,7 @@ from quorate.node.daemon.forced_quorum import stop_if_quorum_was_forced
 from quorate.node.daemon.hosts import HostConnections
 from quorate.node.log import log
 from quorate.node.store_client import execute_request
-from quorate.node.tasks.checkpoints import CheckpointTask
+from quorate.node.tasks.resources.checkpoints import CheckpointTask
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import ThreadLimiter, use_thread_limiter
 from quorate.wire import sentinel_channel as channel

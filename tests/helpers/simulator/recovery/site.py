@@ -111,7 +111,7 @@ class Site(SimCluster):
         return loop is not None and loop.has_left
 
     def evict(self, number: int) -> None:
-        """Evict a node without a vote as `node.tasks.evictions` does, unless the command is refused."""
+        """Evict a node without a vote as `node.tasks.cluster.evictions` does, unless the command is refused."""
         if self.command(self.records(), lambda view, made: evict_node(view, f"node{number}", EvictRequest(), made)):
             return
         self.shut_down(number)

@@ -1,7 +1,7 @@
 """The commands `quorate cluster backup` and `quorate cluster show-snapshot`.
 
-Every node keeps a snapshot of the cluster database (`node.tasks.store_snapshot`), which is readable without a running
-cluster.
+Every node keeps a snapshot of the cluster database (`node.tasks.database.store_snapshot`), which is readable
+without a running cluster.
 """
 
 from __future__ import annotations

@@ -19,7 +19,7 @@ from quorate.model.problems import Problem, error
 from quorate.model.records import Guard, KeyAbsent, KeyUnchanged, Put
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
-from quorate.node.tasks.checkpoint_store import group_ownership_guards
+from quorate.node.tasks.resources.checkpoint_store import group_ownership_guards
 from quorate.ports.store import CommitOutcomeUnknown, Store
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread

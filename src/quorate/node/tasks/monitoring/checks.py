@@ -14,7 +14,7 @@ from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.records import Delete, KeyUnchanged, Put, WatchBatch, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.check_targets import CheckProber
+from quorate.node.tasks.monitoring.check_targets import CheckProber
 from quorate.node.tasks.reports import StoreChangeWaiter
 from quorate.ports.store import StoreError
 

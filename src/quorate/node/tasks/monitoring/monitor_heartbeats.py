@@ -15,7 +15,7 @@ from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.alerts import POLL_INTERVAL_S, cluster_name, deliver_alert
+from quorate.node.tasks.monitoring.alerts import POLL_INTERVAL_S, cluster_name, deliver_alert
 from quorate.ports.alerts import AlertMessage, AlertSender
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.store import StoreError

@@ -28,7 +28,7 @@ from quorate.model.base import MutableState, field
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.checkpoint_store import CheckpointWriter, StoredCheckpoint, read_stored_checkpoint
+from quorate.node.tasks.resources.checkpoint_store import CheckpointWriter, StoredCheckpoint, read_stored_checkpoint
 from quorate.ports.secret_keys import DecryptionError
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s

@@ -31,8 +31,8 @@ from quorate.model.problems import Problem, Severity, error
 from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.alerts import POLL_INTERVAL_S, build_alert_message, cluster_name, deliver_alert
-from quorate.node.tasks.store_snapshot import read_store_snapshot
+from quorate.node.tasks.database.store_snapshot import read_store_snapshot
+from quorate.node.tasks.monitoring.alerts import POLL_INTERVAL_S, build_alert_message, cluster_name, deliver_alert
 from quorate.ports.alerts import AlertSender
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding

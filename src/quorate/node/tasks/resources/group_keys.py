@@ -22,7 +22,7 @@ from quorate.model.records import Guard, KeyAbsent, KeyUnchanged, Put
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.group_data import GroupData, StoredValue, read_group_data
 from quorate.node.context import NodeContext
-from quorate.node.tasks.checkpoint_store import group_ownership_guards
+from quorate.node.tasks.resources.checkpoint_store import group_ownership_guards
 from quorate.ports.store import CommitOutcomeUnknown
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, error_response, json_response

@@ -1,0 +1,1 @@
+"""Tasks that look after the cluster database: backups, snapshots, compaction and retention."""

@@ -1,0 +1,1 @@
+"""Tasks that check nodes and services, record what has happened, and send alerts."""
