@@ -221,3 +221,18 @@ def test_node_that_a_group_has_left_after_a_failure_is_named_until_something_cha
         line.run(*repair.split())
         line.do(world.report_desired_states("web"))
     assert "may not start" not in line.run("status")
+
+
+def test_owner_on_which_the_group_has_failed_is_not_called_ready(line: CommandLine) -> None:
+    world = line.world
+    line.do(make_group(world))
+    made = line.do(make_resource(world, "shop"))
+    line.run("group", "start", "web")
+    line.do(world.assign("web", 1))
+    line.do(world.report_readiness(1, {}))
+    for state, readiness in (("online", "ready"), ("failed", "unknown")):
+        line.do(world.report_desired_states("web"))
+        status = world.view.facts[1, world.group_id("web")].record
+        changed = replace(status, resources={made.id: replace(status.resources[made.id], state=state)})
+        line.do(world.put((keys.group_status_key(1, status.group), changed)))
+        assert show_readiness(world, "web").nodes[0].state == readiness

@@ -9,6 +9,9 @@ from pathlib import Path
 from in_memory.command_line import CommandLine
 from in_memory.lossy_networks import add_networks
 
+from quorate.model import keys
+from quorate.model.base import replace
+
 PROGRAM = ("--program", "/bin/sleep 9", "user=root", "--no-start")
 
 
@@ -106,3 +109,12 @@ def test_diff_names_the_groups_that_no_file_has(line: CommandLine, tmp_path: Pat
     (file := tmp_path / "cluster.yaml").write_text("groups:\n  WEB: {}\n")
     assert "not in the file, and only --prune deletes them: group forgotten\n" in line.run("diff", "-f", str(file))
     assert json.loads(line.run("diff", "-f", str(file), "--json"))["unmanaged_groups"] == ["forgotten"]
+
+
+def test_database_that_would_listen_only_on_loopback_gets_a_warning(line: CommandLine) -> None:
+    line.run("add", "db", "--postgresql", "--address", "10.77.9.100/24", "--no-start")
+    spec = replace(line.world.view.nodes[2].record, addresses={"a": "192.0.2.2"})  # the others are as in a lab
+    line.do(line.world.put((f"{keys.SPEC_NODE}2", spec)))
+    for hosts, warns in (("localhost", True), ("127.0.0.1,::1", True), ("localhost,10.77.9.100", False)):
+        line.run("resource", "set", "db/server", f"listen_addresses={hosts}", "--dry-run", "--ignore-agent")
+        assert ("listens_only_on_loopback" in line.printed[-1]) == warns

@@ -241,6 +241,15 @@ MISTAKES: Final = {
         f"mv /dev/gone {disk_path('disk')}",
         f"the disk {disk_path('disk')} does not exist",
     ),
+    "disk of the data full": Mistake(
+        "shop",
+        "mount -t tmpfs -o size=4k full /var/lib/shop; ! cat /dev/zero >/var/lib/shop/big",
+        "umount /var/lib/shop",
+        "/var/lib/shop cannot be written (its file system is full)",
+    ),
+    "disk of the logs read-only": Mistake(
+        "web", "mount -t tmpfs -o ro logs /var/log/nginx", "umount /var/log/nginx", "its file system is read-only"
+    ),
     "own test fails": Mistake(
         "shop", *edit("/etc/shop/shop.conf", "echo prot=1 >/etc/shop/shop.conf"), "shop.conf has no port"
     ),
@@ -282,6 +291,12 @@ MISTAKES: Final = {
         node=1,
     ),
     "document root not created": Mistake("web", *removed("/var/www/html"), "/var/www/html exists on node1 and node2"),
+    "certificate renewed on the owner only": Mistake(
+        "web",
+        *edit("/etc/shop/shop.pem", "openssl req -x509 -key /etc/shop/shop.key -subj /CN=shop -out /etc/shop/shop.pem"),
+        "/etc/shop/shop.pem on node2 and node3 differs from that on node1",
+        node=1,
+    ),
     "unit edited on one node": Mistake(
         "shop", *edit(UNIT, f"echo LimitNOFILE=99 >>{UNIT}"), f"{UNIT} on node1 and node2 differs"
     ),

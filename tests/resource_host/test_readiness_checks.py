@@ -186,13 +186,23 @@ def test_every_built_in_type_has_a_check_and_none_crashes(*, is_running: bool) -
     assert not "\n".join(one.what + one.output for one in findings if one.code in {"check_ended", "type_usable"})
 
 
-def test_document_roots_are_compared_by_their_existence(tmp_path: Path) -> None:
+def test_document_roots_and_certificates_that_a_configuration_names_are_compared(tmp_path: Path) -> None:
     for name in ("shop", "blog", "disk/www"):
         (tmp_path / name).mkdir(parents=True)
     lines = f'server {{ root {tmp_path}/shop; }}\n  DocumentRoot "{tmp_path}/blog"\nroot {tmp_path}/gone;\n'
+    for name in ("a.pem", "b.pem", "unused.pem", "snakeoil.pem"):
+        (tmp_path / name).touch()
+    lines += f"ssl_certificate {tmp_path}/a.pem;\nbind :443 ssl crt {tmp_path}/b.pem\n# crt {tmp_path}/unused.pem\n"
+    lines += f"SSLCertificateFile {tmp_path}/snakeoil.pem\n"
     (tmp_path / "site").write_text(f"{lines}root {tmp_path}/disk/www;\n# root {tmp_path};\n")
     (found,) = check(replace(PROGRAM, config_paths=(f"{tmp_path}/site",)), moving_paths=(f"{tmp_path}/disk",))
-    assert {Path(name).name for name in found.items or () if str(tmp_path) in name} == {"site", "shop", "blog"}
+    assert {Path(name).name for name in found.items or () if str(tmp_path) in name} == {
+        "site",
+        "shop",
+        "blog",
+        "a.pem",
+        "b.pem",
+    }
 
 
 @pytest.mark.root

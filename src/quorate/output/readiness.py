@@ -25,6 +25,8 @@ def readiness_page(found: GroupReadiness) -> Page:
     if found.late:
         late = f"no new result came from {join_names(found.late)}, so the last one is shown"
         sections.append(Section(sentences=(late,)))
+    if silent := [one.node for one in found.nodes if one.state == "unknown" and not one.findings]:
+        sections.append(Section(sentences=(f"there is no result from {join_names(silent)}; see: quorate status",)))
     sections += (
         Section(f"On {one.node}", sentences=tuple(map(finding_text, one.findings)))
         for one in found.nodes

@@ -17,7 +17,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, warning
 from quorate.model.resources.readiness import Finding
-from quorate.model.resources.workload import GroupSpec, ResourceSpec, should_group_be_online
+from quorate.model.resources.workload import FAILED_STATES, GroupSpec, ResourceSpec, should_group_be_online
 from quorate.model.text.formatting import join_names, pluralize
 from quorate.schema.readiness import DriftState, DriftView, FindingView, GroupReadiness, NodeReadinessView
 
@@ -64,11 +64,25 @@ def _node_view(view: ClusterView, group: str, node: int, *, with_output: bool) -
         what = f"it has not run on this node since it failed there: {past.detail}"
         findings.append(FindingView(resource=past.resource.name, code="past_failure", result="not_checked", what=what))
         is_known = False
+    if (down := _not_working(view, group, node)) is not None and not found.failures:
+        what = "the group does not work on this node now; `quorate explain` says why"
+        findings.append(FindingView(resource=down.name, code="not_working", result="not_checked", what=what))
+        is_known = False
     return NodeReadinessView(
         node=node_name(view, node),
         state="not_ready" if found.is_unready else "ready" if is_known else "unknown",
         findings=tuple(findings),
     )
+
+
+def _not_working(view: ClusterView, group: str, node: int) -> ResourceSpec | None:
+    """Return a critical resource that `node` should run, but that has failed there or fails its health check."""
+    for spec in view.resources_of.get(group, {}).values():
+        status = status_on_node(view, spec, node) if spec.critical else None
+        check = status.flags.check if status is not None and status.awaits_check else None
+        if status is not None and not status.is_spare and (status.state in FAILED_STATES or (check and check.problem)):
+            return spec
+    return None
 
 
 def readiness_warnings(view: ClusterView, wall_s: float, *, with_output: bool) -> list[Problem]:

@@ -44,6 +44,7 @@ from quorate.model.resources.resource_type import Manifest, ResourceClass, TypeC
 from quorate.model.resources.subnets import describe_reserved_address
 from quorate.model.resources.units import unit_name_of_type
 from quorate.model.resources.workload import STOPPED_STATES, ResourceSpec
+from quorate.model.text.formatting import join_names
 
 _REPLICA_DEFAULTS: Final[dict[str, PropertyValue]] = {
     d.name: d.default for d in RESOURCE_PROPERTIES if d.name.endswith(("standbys", "acceptable_loss", "_nodes"))
@@ -100,6 +101,7 @@ def _check(plan: Plan, before: ResourceSpec | None, after: ResourceSpec) -> Iter
     if before is None or old != after.properties:
         yield from (*_address_problems(view, manifest, after), *disk_conflict_problems(plan, before, after))
         yield from (*_database_conflicts(plan, manifest, after), *_shared_value_problems(plan, manifest, after, old))
+        yield from _loopback_warnings(view, after) if after.is_replicated else ()
         yield from stale_check_warnings(view, before, after) if before is not None else ()
     yield from _unused_replica_setting_warnings(manifest, changed_properties(before, after))
     yield from replicated_disk_problems(view, before, after)
@@ -168,6 +170,23 @@ def _database_conflicts(plan: Plan, manifest: Manifest, spec: ResourceSpec) -> I
             plan.wanted.full_name, _with_same(plan, spec, "socket", lambda one: [_value(part, one) for part in parts])
         ):
             yield error("database_port_in_use", where="properties.port", resource=other, port=_value(port, spec))
+
+
+def _loopback_warnings(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
+    """Warn if a replicated database would accept no connection from another machine."""
+    nodes = list[str]()
+    for node, known in sorted(view.nodes.items()):
+        given = effective_values(spec.properties, str(node)).get("listen_addresses")
+        hosts = re.findall(r"[\w.:*]+", " ".join(map(str, given))) if isinstance(given, list) else []
+        is_lab = any(map(_is_loopback, known.record.addresses.values()))
+        nodes += [known.record.name] if hosts and all(map(_is_loopback, hosts)) and not is_lab else []
+    if nodes and len(view.nodes) > 1:
+        where, name = "properties.listen_addresses", view.full_name(spec)
+        yield warning("listens_only_on_loopback", where=where, resource=name, nodes=join_names(nodes))
+
+
+def _is_loopback(host: str) -> bool:
+    return host in {"localhost", "::1"} or host.startswith("127.")
 
 
 def _shared_value_problems(

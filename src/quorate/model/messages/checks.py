@@ -72,8 +72,8 @@ PROBLEMS: Final[Messages] = {
         "the replicas of {group} could not follow a primary on {nodes}: {why}",
         cause="Replicas connect from and to the fabric addresses of the nodes. An open connection survives a new "
         "firewall rule, so the fault would show only after the next restart or failover.",
-        remedy="let the firewall pass this port between all fabric addresses; then check again: quorate validate "
-        "--group {group!q}",
+        remedy="see there if the server listens at the fabric address (ss -ltn), and if a firewall passes this port "
+        "between all fabric addresses; then check again: quorate validate --group {group!q}",
     ),
     "target_not_ready": Message(
         "group {group} would not start on {node}: {why}",

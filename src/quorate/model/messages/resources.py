@@ -182,6 +182,12 @@ PROBLEMS: Final[Messages] = {
         "server does not respond.",
         remedy="try again in a minute; if the node is still late, check its load and its disks",
     ),
+    "listens_only_on_loopback": Message(
+        "resource {resource} would listen only on loopback on {nodes}, so neither clients nor replicas could connect",
+        cause="Replicas connect to the fabric address of the primary's node, and clients to the virtual IP.",
+        remedy="before its next start, add these addresses, or use all: quorate resource set {resource!q} "
+        "listen_addresses=",
+    ),
     "nodes_not_checked": Message(
         "these nodes were not checked, because they took too long: {nodes}",
         cause="Before a resource is created, the possible owners that are up are asked if they could run it. The "

@@ -125,7 +125,11 @@ async def _check(request: ReadinessRequest, batch: ReadinessBatch) -> _Checked:
         words, why = f"{request.name} can start", "the check itself has failed"
         checks.append(NodeCheck(code="check_ended", words=words, passed=False, not_checked=why, output=repr(problem)))
     absent = (*batch.absent, *(unit.made_at_start if unit is not None and not request.is_running else ()))
-    findings = dict.fromkeys(_finding(one, absent, mask) for one in checks if one.not_checked or not one.passed)
+    findings = dict.fromkeys(
+        _finding(one, batch.absent if one.code == "writable" else absent, mask)
+        for one in checks
+        if one.not_checked or not one.passed
+    )
     owners = _file_owners(request.mount_point) if request.is_running and request.mount_point else {}
     result = ResourceReadiness(findings=tuple(findings)[:MAX_REPORTED_CHECKS], file_owners=owners)
     is_missing = any(not one.passed for one in checks if one.code in {"unit_exists", "unit_usable", "type_usable"})

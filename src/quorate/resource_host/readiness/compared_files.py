@@ -7,6 +7,7 @@ import hashlib
 import hmac
 import os
 import re
+import stat
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 from itertools import islice
@@ -22,13 +23,16 @@ from quorate.model.text.formatting import printable_text
 MAX_FILES: Final = 500
 MAX_READ_BYTES: Final = 16 << 20
 """Of a larger file, only the size and the beginning are compared."""
-MAX_DOCUMENT_ROOTS: Final = 20
-"""For one file. Only their existence is compared, and not their content."""
+MAX_SEARCHED_BYTES: Final = 128 << 10
 DIGEST_LENGTH: Final = 16
 LEFTOVERS: Final = ("*.dpkg-*", "*.ucf-*", "*.rpmnew", "*.rpmsave", "*~", "*.bak", "*.orig", "*/.*.sw?", "*/.git/*")
 """What package managers and editors leave beside a file."""
 _DOCUMENT_ROOT: Final = re.compile(rb'(?:^|[{;])[ \t]*(?:root|DocumentRoot)[ \t]+"?(/[\w/.@+-]+)', re.MULTILINE)
 """nginx and Apache start without their document root, and then respond with errors."""
+_CERTIFICATE: Final = re.compile(
+    rb'^[^#\n]*?\b(?:ssl_certificate|SSLCertificateFile|crt)[ \t]+"?(/[\w/.@+-]+)', re.MULTILINE
+)
+"""A certificate is often renewed only on the owner, and no configuration test notices that it has expired."""
 
 
 class TooManyFiles(Exception):
@@ -60,13 +64,18 @@ def compare(selection: FileSelection, packages: Mapping[str, Package], key: byte
     files = set(islice((path for root in set(roots) for path in _files(root, selection.excluded)), 4 * MAX_FILES))
     if len(files) > MAX_FILES:
         raise TooManyFiles
-    for path in sorted(files):
-        with contextlib.suppress(OSError):  # it is gone, is no regular file, or is behind a user's symlink
-            found[printable_text(path)], content = _file_item(path, files, key)
-            for root in (one.decode() for one in _DOCUMENT_ROOT.findall(content)[:MAX_DOCUMENT_ROOTS]):
-                if not _is_excluded(root, selection.excluded) and Path(root).is_dir():
-                    changed_s = round(Path(root).stat().st_ctime, 3)
-                    found.setdefault(root, ComparedItem(digest=_digest(key, root, b""), changed_s=changed_s))
+    named = b"\n".join(_add_file(found, path, files, key) for path in sorted(files))
+    # Debian creates a "snakeoil" certificate on each machine, and names it in examples that are not enabled.
+    for root in {one.decode() for one in _CERTIFICATE.findall(named) if b"snakeoil" not in one}:
+        for path in set(islice(_files(root, selection.excluded), MAX_FILES)) - files:
+            _add_file(found, path, files, key)
+    for root in {one.decode() for one in _DOCUMENT_ROOT.findall(named)}:
+        with contextlib.suppress(OSError):
+            if not _is_excluded(root, selection.excluded) and stat.S_ISDIR((status := Path(root).stat()).st_mode):
+                digest = _digest(key, root, b"%o" % status.st_mode)  # the content can be large, and changes often
+                found[root] = ComparedItem(digest=digest, changed_s=round(status.st_ctime, 3))
+    if len(found) > 2 * MAX_FILES:
+        raise TooManyFiles
     return found
 
 
@@ -98,16 +107,24 @@ def _files(root: str, excluded: Collection[str]) -> Iterator[str]:
         yield from (path for name in names if not _is_excluded(path := str(Path(directory, name)), excluded))
 
 
-def _file_item(path: str, files: Collection[str], key: bytes) -> tuple[ComparedItem, bytes]:
-    if Path(path).is_symlink() and (target := os.path.realpath(path)) in files:
-        # The target has its own digest, and one change should be reported once.
-        status, content, compared = os.lstat(path), b"", os.fsencode(target)
-    else:
-        with locate_file(path) as at, os.fdopen(open_regular_file(at.directory, at.name, os.O_RDONLY), "rb") as file:
-            status = os.fstat(file.fileno())
-            content = file.read(min(status.st_size, MAX_READ_BYTES))
-        compared = hashlib.sha256(content).digest() + b"%d" % status.st_size
-    return ComparedItem(digest=_digest(key, path, compared), changed_s=round(status.st_ctime, 3)), content
+def _add_file(found: dict[str, ComparedItem], path: str, files: Collection[str], key: bytes) -> bytes:
+    """Add a file's digest to `found`. Return the beginning of its content, in which other paths may be named."""
+    with contextlib.suppress(OSError):  # it is gone, is no regular file, or is behind a user's symlink
+        if Path(path).is_symlink() and (target := os.path.realpath(path)) in files:
+            # The target has its own digest, and one change should be reported once.
+            status, content, compared = os.lstat(path), b"", os.fsencode(target)
+        else:
+            with (
+                locate_file(path) as at,
+                os.fdopen(open_regular_file(at.directory, at.name, os.O_RDONLY), "rb") as file,
+            ):
+                status = os.fstat(file.fileno())
+                content = file.read(min(status.st_size, MAX_READ_BYTES))
+            compared = hashlib.sha256(content).digest() + b"%d" % status.st_size
+        item = ComparedItem(digest=_digest(key, path, compared), changed_s=round(status.st_ctime, 3))
+        found[printable_text(path)] = item
+        return content[:MAX_SEARCHED_BYTES]
+    return b""
 
 
 def _digest(key: bytes, path: str, content: bytes) -> str:

@@ -20,6 +20,7 @@ from quorate.resources.program_checks import check_program
 _PROPERTIES: Final = (
     *("ExecStart", "ExecStartPre", "User", "Group", "DynamicUser", "RootDirectory", "RootImage", "WorkingDirectory"),
     *("Environment", "EnvironmentFiles", "FragmentPath", "DropInPaths", "Requires", "BindsTo"),
+    *("Id", "ReadWritePaths"),
 )
 _MADE_AT_START: Final = {
     "RuntimeDirectory": "/run",
@@ -115,6 +116,20 @@ class Unit(LocalValue):
         needed = [path for path, is_needed in self._environment_files.items() if is_needed and not before]
         for path in (*needed, *([directory] if directory.startswith("/") else [])):
             yield NodeCheck(code="path_exists", words=f"{path} exists", passed=_exists(path))
+        yield from self._space_checks()
+
+    def _space_checks(self) -> Iterator[NodeCheck]:
+        """Check the directories to which the unit writes. Programs also run from a read-only working directory."""
+        declared = (path.lstrip("-+") for path in self.settings["ReadWritePaths"].split())
+        written = (*declared, *self.made_at_start, f"/var/log/{self.settings['Id'].removesuffix('.service')}")
+        for path in dict.fromkeys((*written, self.settings["WorkingDirectory"].lstrip("!-"))):
+            with contextlib.suppress(OSError):
+                space = os.statvfs(path)
+                is_read_only = bool(space.f_flag & os.ST_RDONLY)
+                is_full = (space.f_blocks and not space.f_bavail) or (space.f_files and not space.f_favail)
+                if (path in written and not path.startswith("/etc")) if is_read_only else is_full:
+                    reason = f"its file system is {'read-only' if is_read_only else 'full'}"
+                    yield NodeCheck(code="writable", words=f"{path} can be written", passed=False, reason=reason)
 
 
 async def check_requirements(unit: Unit) -> list[NodeCheck]:

@@ -141,7 +141,7 @@ def validate(
         )
         found = session.call(api.CHECK_READINESS(group))
         session.show(found)
-        sys.exit(ExitStatus.FAILED if found.late or any(one.state == "not_ready" for one in found.nodes) else 0)
+        sys.exit(ExitStatus.FAILED if found.late or any(one.state != "ready" for one in found.nodes) else 0)
     if answer:
         asyncio.run(run_responder_on_pipes(FilePaths.from_environment(), storage, sys.stdin.buffer, sys.stdout.buffer))
         return None
