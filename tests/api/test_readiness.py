@@ -230,9 +230,9 @@ def test_owner_on_which_the_group_has_failed_is_not_called_ready(line: CommandLi
     line.run("group", "start", "web")
     line.do(world.assign("web", 1))
     line.do(world.report_readiness(1, {}))
-    for state, readiness in (("online", "ready"), ("failed", "unknown")):
+    for resource, readiness in ((ResourceStatus(state="online"), "ready"), (ResourceStatus(state="failed"), "unknown")):
         line.do(world.report_desired_states("web"))
         status = world.view.facts[1, world.group_id("web")].record
-        changed = replace(status, resources={made.id: replace(status.resources[made.id], state=state)})
+        changed = replace(status, resources={made.id: resource})
         line.do(world.put((keys.group_status_key(1, status.group), changed)))
         assert show_readiness(world, "web").nodes[0].state == readiness
