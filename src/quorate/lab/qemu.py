@@ -34,10 +34,14 @@ _KVM: Final = ("-accel", "kvm", "-cpu", "host")
 _KERNEL_OPTIONS: Final = (
     "console=ttyS0 net.ifnames=0 systemd.show_status=0 systemd.getty_auto=0 systemd.condition-needs-update=0"
 )
-_FOR_EMULATION: Final = "mitigations=off notsc no_timer_check init_on_alloc=0 cryptomgr.notests norandmaps"
+_FOR_EMULATION: Final = (
+    "mitigations=off notsc no_timer_check init_on_alloc=0 cryptomgr.notests norandmaps "
+    "sysctl.net.ipv4.tcp_invalid_ratelimit=0"
+)
 """With `norandmaps`, QEMU can reuse its translation of a library in the next process.
 
-The TSC cannot be slowed, so `notsc` makes the kernel read an emulated clock."""
+The TSC cannot be slowed, so `notsc` makes the kernel read an emulated clock. The client's TCP keepalive cannot be
+slowed either. With its rate limit, a slowed kernel would ignore so many probes that the client gives up."""
 _SKIPPED: Final = "skipped-time"
 
 
