@@ -144,7 +144,7 @@ def _read_head(reader: _Reader) -> HTTPResponse:
     with contextlib.suppress(RemoteDisconnected):
         response.begin()
     if reader.is_at_end:  # `begin` takes the end of the connection for the end of the headers
-        raise ValueError("the server has closed the connection")
+        raise ValueError("the connection has ended without a response")  # TLS reports a failed keepalive so, too
     if response.length is None and not response.chunked and response.getheader("content-length"):
         raise ValueError("the response has an invalid length")
     return response
