@@ -192,7 +192,7 @@ def test_connection_that_the_server_resets_before_tls_begins_is_closed() -> None
         PinnedKeysSSLContext.with_keys(()).wrap_socket(connection)
     with pytest.raises(OSError, match="Bad file descriptor"):
         os.fstat(descriptor)
-    assert "ended without a response" in str(caught.value)
+    assert "closed the connection" in str(caught.value)
 
 
 @pytest.mark.parametrize(
