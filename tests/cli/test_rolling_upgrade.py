@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import json
 
+import pytest
 from in_memory.command_line import CommandLine
 from in_memory.commands_run import make_group, make_resource, run
 
 from quorate.control.groups.group import start_group
 from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.model import keys
-from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.versions import SoftwareInfo
 
 
@@ -84,29 +84,45 @@ def test_placeholder_that_stands_for_nothing_is_refused_but_words_of_a_shell_are
     assert told.exists()
 
 
-def test_reboot_drains_the_node_first_and_resumes_it_when_it_is_back(line: CommandLine) -> None:
-    async def return_after_the_drain() -> None:
-        while not line.world.view.node_intent(2).drain:
-            await line.world.events.wait_for_change()
-        await line.world.put((keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.b")))
+def test_all_faults_of_the_commands_are_listed_before_the_first_step(line: CommandLine) -> None:
+    words = (
+        "cluster",
+        "upgrade",
+        "--command",
+        "no-such-program {nod}",
+        "--reboot",
+        "true 'x",
+        "--reboot-if",
+        "true | x",
+    )
+    said = line.run(*words, status=2)
+    for code in ("upgrade_program_missing", "upgrade_placeholder", "upgrade_command_form", "upgrade_without_shell"):
+        assert code in said
+    assert "--reboot" in line.run("cluster", "upgrade", "--command", "true", "--reboot-if", "true", status=2)
+    assert line.world.view.rolling_update is None
 
-    returning = asyncio.run_coroutine_threadsafe(return_after_the_drain(), line.loop)
-    line.run("cluster", "upgrade", "--command", "true", "--node", "node2", "--reboot", f"touch {line.root}/{{node}}")
-    returning.result(10)
-    assert (line.root / "node2").exists()
-    assert json.loads(line.run("node", "show", "node2", "--json"))["state"] == "up"
+
+def test_failed_command_leaves_the_node_drained_until_the_update_is_continued_or_cancelled(line: CommandLine) -> None:
+    words = ("cluster", "upgrade", "--node", "node2", "--command")
+    assert "exit status 1" in line.run(*words, "false", status=2)
+    assert "has stopped at node2: the command for node2 failed" in " ".join(line.run("status").split())
+    assert line.world.view.node_intent(2).paused
+    assert "other_update_is_open" in line.run(*words, "true", status=2)
+    (operation,) = json.loads(line.run("cluster", "operations", "--json"))["operations"]
+    line.run("cluster", "operations", "--cancel", operation["id"])
+    assert (line.world.view.rolling_update, line.world.view.node_intent(2).paused) == (None, False)
 
 
-def test_node_whose_groups_stay_is_not_rebooted_and_takes_groups_again(line: CommandLine) -> None:
-    async def prepare() -> None:
-        await make_group(line.world, "web")
-        await make_resource(line.world, "site")
-        await line.world.assign("web", 2)
-        await run(line.world, lambda view, context: start_group(view, "web", context))
-        await line.world.report_desired_states("web")
+@pytest.mark.parametrize(
+    ("needs", "reboot", "status"), [("false", "false", 0), ("true", "false", 2), ("sh -c 'exit 3'", "true", 2)]
+)
+def test_exit_status_of_the_reboot_commands_counts(line: CommandLine, needs: str, reboot: str, status: int) -> None:
+    words = ("cluster", "upgrade", "--node", "node2", "--command", "true", "--reboot", reboot, "--reboot-if", needs)
+    assert ("exit status" in line.run(*words, status=status)) == bool(status)
+    assert line.world.view.node_intent(2).paused == bool(status)
 
-    line.do(prepare())
-    words = ("cluster", "upgrade", "--timeout", "0", "--command", "true", "--node", "node2")
-    assert "its groups stay" in line.run(*words, "--reboot", f"touch {line.root}/rebooted", status=2)
-    assert not (line.root / "rebooted").exists()
-    assert json.loads(line.run("node", "show", "node2", "--json"))["state"] == "up"
+
+def test_dry_run_shows_the_order_and_changes_nothing(line: CommandLine) -> None:
+    told = line.root / "told"
+    assert line.run("cluster", "upgrade", "--command", f"touch {told}", "--dry-run") == "1. node2\n2. node3\n3. node1\n"
+    assert (told.exists(), line.world.view.rolling_update) == (False, None)

@@ -69,6 +69,7 @@ from quorate.control.nodes import drills, join_tokens, operations, rebuild_membe
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.nodes import properties as node_properties
 from quorate.control.nodes.quarantine import clear_quarantine
+from quorate.control.nodes.rolling_update import record_progress
 from quorate.control.queries import candidate_nodes, explain, forecast, incidents, job_runs, objects, quorum
 from quorate.control.queries import networks as network_views
 from quorate.control.queries.readiness import show_readiness
@@ -188,6 +189,7 @@ _SINGLE_ROUTES: Final = (
     _route(api.SHOW_CLUSTER, readiness_handlers.cluster_status),
     _route(api.CHANGE_CLUSTER, cluster_handlers.change_cluster),
     _route(api.RESUME_FAILOVER, command_handler(cluster.resume_failover)),
+    _route(api.RECORD_UPDATE_PROGRESS, command_handler(record_progress)),
     _route(api.SET_CLUSTER_MAINTENANCE, command_handler(maintenance.set_cluster_maintenance)),
     _route(api.RENAME_CLUSTER, command_handler(cluster.rename_cluster)),
     _route(api.SHOW_CERTIFICATE, query_handler(certificate.show_certificate)),

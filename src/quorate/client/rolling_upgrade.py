@@ -1,118 +1,287 @@
-"""Upgrades a cluster one node at a time, waiting each time until the next node can be stopped safely."""
+"""Update the nodes of a cluster one at a time, and record each step in the cluster (decision 0460).
+
+Each step can be repeated, so an update that was interrupted anywhere continues with the recorded step.
+"""
 
 from __future__ import annotations
 
+import contextlib
+import secrets
 import time
 from collections.abc import Awaitable, Callable, Collection
-from typing import Final, Literal
+from typing import Final, Literal, assert_never
 
 from quorate.client.changes import send_change
 from quorate.client.connection import Connection
 from quorate.client.errors import CallFailed
-from quorate.model.base import LocalValue
+from quorate.client.upgrade_obstacles import upgrade_obstacles
+from quorate.model.base import LocalValue, replace
+from quorate.model.cluster.rolling_update import UpdateProgress
 from quorate.model.problems import Refused, error, quote_name
-from quorate.model.text.formatting import join_names
+from quorate.model.text.formatting import join_names, pluralize
 from quorate.schema import api
 from quorate.schema.nodes import DrainRequest, ResumeRequest
 from quorate.schema.objects import ClusterStatus, NodeView
-from quorate.schema.previews import Preview
+from quorate.schema.rolling_update import UpdateProgressRequest
 
 POLL_INTERVAL_S: Final = 1.0
+DEFAULT_TRIAL_S: Final = 30.0
+RUNNING_STATES: Final = frozenset({"up", "paused", "draining"})
 
 
-class RollingUpgrade(LocalValue):
-    """Upgrades one node at a time. It aborts before a step that would cause an outage or lose the quorum."""
+class UpgradeOptions(LocalValue):
+    """What a rolling update does with each node. `Cluster.upgrade` describes the fields."""
 
-    connection: Connection
     install: Callable[[NodeView], object]
-    """Installs the new version on a node."""
+    then: Literal["restart", "reboot", "in_place", "nothing"]
     reboot: Callable[[NodeView], object] | None
-    """Reboots the machine of a node. None restarts only Quorate."""
-    then: Literal["restart", "continue", "nothing"]
-    """What follows: restart the node, upgrade it in place while its groups keep running, or nothing."""
+    needs_reboot: Callable[[NodeView], bool] | None
+    digest: str
+    own_boot_id: str
     accepts_outage: bool
-    """True if groups may be offline meanwhile."""
+    fails_back: bool
+    trial_s: float
     timeout_s: float
-    """Timeout for each step, in seconds."""
     say: Callable[[str], None]
 
-    async def run(self, names: Collection[str]) -> list[str]:
-        """Upgrade these nodes, or all, and return their names. The coordinator goes last, so it changes only once."""
-        status = await self.connection.send(api.SHOW_CLUSTER())
-        order = sorted(status.nodes, key=lambda node: (node.name == status.coordinator, node.number))
-        if unknown := [name for name in names if name not in {node.name for node in order}]:
-            known = ", ".join(node.name for node in order)
-            raise Refused([error("name_unknown", where="node", kind="node", name=quote_name(unknown[0]), known=known)])
-        wanted = [node for node in order if not names or node.name in names]
-        for node in wanted:
-            await self._upgrade(node)
-        return [node.name for node in wanted]
 
-    async def _upgrade(self, node: NodeView) -> None:
-        """Upgrade one node. Raise Refused if the cluster would lose redundancy, or if a step fails."""
-        await self._wait_for_redundancy(node.name)
-        self.install(node)
-        if self.then == "nothing":
+class RollingUpgrade:
+    """Updates one node at a time. It stops before a step that would cause an outage or lose the quorum."""
+
+    def __init__(self, connection: Connection, options: UpgradeOptions) -> None:
+        self._connection, self._options, self._say = connection, options, options.say
+        self._drains = options.then in {"restart", "reboot"}
+        self._progress = UpdateProgress(remaining=())
+        self._token: str | None = ""
+        """The token of the last recorded step. Empty before the first one. None if the cluster cannot record steps."""
+
+    async def run(self, names: Collection[str]) -> list[str]:
+        """Update these nodes, or all, and return their names. May raise Refused or CallFailed."""
+        status = await self._connection.send(api.SHOW_CLUSTER())
+        await self._begin(status, names)
+        name_of = {node.number: node.name for node in status.nodes}
+        order = [name_of[node] for node in (*self._progress.done, *self._progress.remaining) if node in name_of]
+        try:
+            while self._progress.remaining:
+                if self._progress.remaining[0] in name_of:
+                    await self._update(name_of[self._progress.remaining[0]])
+                else:  # it was evicted
+                    await self._next_node()
+                if self._progress.ends_by_itself:
+                    break
+        except (Refused, KeyboardInterrupt) as problem:
+            why = (
+                "; ".join(one.what for one in problem.problems)
+                if isinstance(problem, Refused)
+                else "it was interrupted"
+            )
+            if self._token:  # before the first step, there is nothing to continue
+                with contextlib.suppress(Refused, CallFailed):
+                    await self._save(replace(self._progress, problem=why))
+            raise
+        return order
+
+    async def _begin(self, status: ClusterStatus, names: Collection[str]) -> None:
+        self._progress = UpdateProgress(remaining=upgrade_order(status, names, self._options.own_boot_id))
+        if (known := status.rolling_update) is None:
             return
-        if self.then == "continue":
-            await self._upgrade_in_place(node.name)
-            return
-        previous = (await self.connection.send(api.SHOW_NODE(node.name))).incarnation
-        if self.reboot is not None:
-            await self._reboot(node, self.reboot)
-        else:
-            self.say(f"{node.name}: its groups move away, and it restarts")
-            await send_change(self.connection, api.RESTART_NODE(node.name))
-        await self._wait(
-            node.name, "it is not up again", lambda: has_node_restarted(self.connection, node.name, previous)
+        # The update may have begun on another machine. This one must still come last.
+        own = {node.number for node in status.nodes if node.boot_id and node.boot_id == self._options.own_boot_id}
+        begun, nodes = int(known.progress.step != "wait"), known.progress.remaining
+        remaining = (*nodes[:begun], *sorted(nodes[begun:], key=own.__contains__))
+        self._token = known.token
+        await self._save(replace(known.progress, remaining=remaining, problem="", ends_by_itself=False))
+        self._say(
+            f"continuing the update that {known.author} began; {pluralize(len(known.progress.done), 'node')} done"
         )
-        if self.reboot is not None:
-            await self._resume(node.name)
-        self.say(f"{node.name}: up again")
+
+    async def _save(self, progress: UpdateProgress) -> None:
+        if self._token is not None:
+            token = secrets.token_hex(8)
+            body = UpdateProgressRequest(
+                digest=self._options.digest, previous_token=self._token, token=token, progress=progress
+            )
+            try:
+                await send_change(self._connection, api.RECORD_UPDATE_PROGRESS(body=body))
+                self._token = token
+            except Refused as refused:
+                if refused.problems[0].code != "route_unknown":
+                    raise
+                self._say("a node with Quorate 1.x cannot record the progress, so a second run would start over")
+                self._token = None
+        self._progress = progress
+
+    async def _next_node(self) -> None:
+        (node, *remaining), previous = self._progress.remaining, self._progress
+        done, has_passed = (*previous.done, node), previous.has_passed_trial
+        await self._save(UpdateProgress(remaining=tuple(remaining), done=done, has_passed_trial=has_passed))
+
+    async def _update(self, name: str) -> None:
+        """Execute the recorded step for a node, and record the next one."""
+        match self._progress.step:
+            case "wait":
+                await self._prepare(name)
+            case "install":
+                await self._install(name)
+            case "restart":
+                await self._restart(name)
+            case "resume":
+                await self._resume(name)
+                await self._next_node()
+            case _ as unreachable:
+                assert_never(unreachable)
+
+    async def _prepare(self, name: str) -> None:
+        done, remaining = len(self._progress.done), len(self._progress.remaining)
+        self._say(f"{name}: node {done + 1} of {done + remaining}")
+        await self._wait_for_redundancy(name)
+        status = await self._connection.send(api.SHOW_CLUSTER())
+        resumes = self._drains and (await self._node(name)).state not in {"paused", "draining"}
+        online = (one.id for one in status.groups if (one.owner, one.state, one.instances) == (name, "online", None))
+        groups = tuple(online) if resumes and self._options.fails_back else ()
+        await self._save(replace(self._progress, step="install", resumes=resumes, groups=groups))
+
+    async def _install(self, name: str) -> None:
+        options = self._options
+        await self._drain(name)
+        options.install(await self._node(name))
+        node = await self._until_running(name)  # the command may have restarted Quorate
+        if options.then == "nothing" or (options.needs_reboot is not None and not options.needs_reboot(node)):
+            await self._save(replace(self._progress, step="resume"))
+        else:
+            boot_id = node.boot_id if options.then == "reboot" else ""
+            await self._save(replace(self._progress, step="restart", incarnation=node.incarnation, boot_id=boot_id))
+
+    async def _restart(self, name: str) -> None:
+        if self._options.then == "in_place":
+            await self._upgrade_in_place(name)
+        else:
+            if await self._awaits_restart(name):
+                await self._wait_for_redundancy(name)  # another node may have failed during a long update
+                await self._drain(name)
+            # An interrupted run may have requested the reboot, which has begun meanwhile.
+            if await self._awaits_restart(name) and await self._stop(await self._node(name)):
+                return
+
+            async def is_back() -> bool:
+                return self._has_restarted(await self._node(name))
+
+            what = "it has not come back from a reboot" if self._options.then == "reboot" else "it is not up again"
+            await self._wait(name, what, is_back)
+            self._say(f"{name}: up again")
+        await self._save(replace(self._progress, step="resume"))
+
+    async def _awaits_restart(self, name: str) -> bool:
+        node = await self._node(name)
+        return node.state in RUNNING_STATES and not self._has_restarted(node)
+
+    def _has_restarted(self, node: NodeView) -> bool:
+        """A restart of Quorate, which an update can cause, is no reboot. A node of 1.x shows no boot id."""
+        has_same_boot = bool(node.boot_id) and node.boot_id == self._progress.boot_id
+        return node.state in RUNNING_STATES and node.incarnation != self._progress.incarnation and not has_same_boot
+
+    async def _stop(self, node: NodeView) -> bool:
+        """Restart or reboot a node. Return True if it is this machine, so that the cluster must end the update."""
+        if self._options.reboot is None:
+            self._say(f"{node.name}: restarts")
+            await send_change(self._connection, api.RESTART_NODE(node.name))
+            return False
+        is_own = bool(node.boot_id) and node.boot_id == self._options.own_boot_id and not self._progress.remaining[1:]
+        if is_own:
+            await self._save(replace(self._progress, ends_by_itself=True))
+        self._say(f"{node.name}: reboots" + ("; then the cluster resumes it, and ends the update" if is_own else ""))
+        self._options.reboot(node)
+        return is_own
 
     async def _upgrade_in_place(self, name: str) -> None:
-        """Upgrade a node while its groups keep running. Raise Refused if the upgrade does not complete."""
-        self.say(f"{name}: continues with the installed version; its groups run on")
+        self._say(f"{name}: continues with the installed version; its groups run on")
         began_s = time.monotonic()
-        changed = await send_change(self.connection, api.UPGRADE_NODE(name), wait_s=self.timeout_s)
+        changed = await send_change(self._connection, api.UPGRADE_NODE(name), wait_s=self._options.timeout_s)
         if changed.outcome != "done":
-            why = "; ".join(problem.what for problem in changed.problems) or "it is still trying"
-            raise _aborted_error(name, why, began_s)
-        self.say(f"{name}: upgraded")
+            raise _stopped(name, "; ".join(one.what for one in changed.problems) or "it is still trying", began_s)
+        self._say(f"{name}: upgraded")
+
+    async def _drain(self, name: str) -> None:
+        if not self._drains:
+            return
+        options, began_s = self._options, time.monotonic()
+        if (await self._node(name)).groups:
+            self._say(f"{name}: its groups move away")
+        request = api.DRAIN_NODE(name, body=DrainRequest(force=options.accepts_outage))
+        drained = await send_change(self._connection, request, wait_s=options.timeout_s)
+        if drained.outcome == "pending" or (drained.outcome == "failed" and not options.accepts_outage):
+            raise _stopped(name, "; ".join(one.what for one in drained.problems) or "its groups stay", began_s)
+
+    async def _resume(self, name: str) -> None:
+        progress = self._progress
+        if not progress.resumes:
+            return
+        request = ResumeRequest(failback="immediate" if progress.groups else "policy")
+        await send_change(self._connection, api.RESUME_NODE(name, body=request))
+        if not progress.groups:
+            return
+        self._say(f"{name}: its groups move back")
+        try:
+            await self._wait_for_groups(name)
+        except Refused:
+            await send_change(self._connection, api.DRAIN_NODE(name, body=DrainRequest(force=True)))
+            raise
+        self._progress = replace(progress, has_passed_trial=True)
+
+    async def _wait_for_groups(self, name: str) -> None:
+        """Wait until a node's groups have returned. On the first node, they must also stay online for the trial."""
+        began_s, away = time.monotonic(), list[str]()
+
+        async def are_back() -> bool:
+            status = await self._connection.send(api.SHOW_CLUSTER())
+            groups = [one for one in status.groups if one.id in self._progress.groups and one.desired_state == "online"]
+            away[:] = (one.name for one in groups if (one.owner, one.state, one.moving_to) != (name, "online", ""))
+            faults = [f"{one.name} has failed there" for one in groups if one.owner == name and one.failures.this_node]
+            for group in (one for one in groups if one.owner != name):
+                faults += await self._readiness_faults(group.name, name)
+            if faults:
+                raise _stopped(name, "; ".join(faults), began_s)
+            return not away
+
+        await self._wait(name, "its groups have not returned", are_back, lambda: _not_online(away))
+        if self._progress.has_passed_trial or not self._options.trial_s or not self._progress.remaining[1:]:
+            return
+        self._say(f"{name}: its groups must stay online for {self._options.trial_s:g} s before the next node begins")
+        end_s = time.monotonic() + self._options.trial_s
+        while time.monotonic() < end_s:
+            await self._connection.pause(POLL_INTERVAL_S)
+            with contextlib.suppress(CallFailed):
+                if not await are_back():
+                    raise _stopped(name, _not_online(away), began_s)
+
+    async def _readiness_faults(self, group: str, name: str) -> list[str]:
+        if self._token is None:
+            return []  # a node of 1.x knows no readiness
+        nodes = (await self._connection.send(api.SHOW_READINESS(group))).nodes
+        findings = (one for node in nodes if node.node == name for one in node.findings)
+        return [f"{group}: {one.what}" for one in findings if one.result == "failed" or one.code == "past_failure"]
 
     async def _wait_for_redundancy(self, name: str) -> None:
         why = list[str]()
 
         async def is_ready() -> bool:
-            status = await self.connection.send(api.SHOW_CLUSTER())
-            loss = await self.connection.send(api.PREVIEW_NODE_LOSS(name))
-            why[:] = [] if self.accepts_outage else upgrade_blockers(status, loss, name)
+            why[:] = [] if self._options.accepts_outage else await find_obstacles(self._connection, name)
             return not why
 
         if not await _try(is_ready):
-            self.say(
-                f"{name}: waits up to {self.timeout_s:g} s, because {'; '.join(why) or 'the cluster does not answer'}"
-            )
+            because = "; ".join(why) or "the cluster does not respond"
+            self._say(f"{name}: waits up to {self._options.timeout_s:g} s, because {because}")
             await self._wait(name, "the cluster cannot do without it", is_ready, lambda: "; ".join(why))
 
-    async def _reboot(self, node: NodeView, reboot: Callable[[NodeView], object]) -> None:
-        self.say(f"{node.name}: its groups move away")
-        drained = await send_change(self.connection, api.DRAIN_NODE(node.name, body=DrainRequest()))
-        try:
-            if not self.accepts_outage:
-                await self._wait(node.name, "its groups stay", lambda: self._is_empty(node.name))
-        except BaseException:
-            if drained.changed:
-                await self._resume(node.name)
-            raise
-        self.say(f"{node.name}: reboots")
-        reboot(node)
+    async def _until_running(self, name: str) -> NodeView:
+        async def is_running() -> bool:
+            return not self._drains or (await self._node(name)).state in RUNNING_STATES
 
-    async def _is_empty(self, name: str) -> bool:
-        return not (await self.connection.send(api.SHOW_NODE(name))).groups
+        await self._wait(name, "it is not up", is_running)
+        return await self._node(name)
 
-    async def _resume(self, name: str) -> None:
-        await send_change(self.connection, api.RESUME_NODE(name, body=ResumeRequest()))
+    async def _node(self, name: str) -> NodeView:
+        return await self._connection.send(api.SHOW_NODE(name))
 
     async def _wait(
         self, name: str, what: str, condition: Callable[[], Awaitable[bool]], why: Callable[[], str] = str
@@ -120,9 +289,33 @@ class RollingUpgrade(LocalValue):
         """Poll until `condition` is true. Raise Refused on timeout."""
         began_s = time.monotonic()
         while not await _try(condition):
-            if time.monotonic() > began_s + self.timeout_s:
-                raise _aborted_error(name, why() or what, began_s)
-            await self.connection.pause(POLL_INTERVAL_S)
+            if time.monotonic() > began_s + self._options.timeout_s:
+                raise _stopped(name, why() or what, began_s)
+            await self._connection.pause(POLL_INTERVAL_S)
+
+
+def upgrade_order(status: ClusterStatus, names: Collection[str], own_boot_id: str) -> tuple[int, ...]:
+    """Return the numbers of these nodes, or of all, in the order of an update. Raise Refused for unknown names.
+
+    The coordinator comes late, so that it changes only once. The machine with `own_boot_id` comes last.
+    """
+    known = [node.name for node in status.nodes]
+    if unknown := [quote_name(name) for name in names if name not in known]:
+        raise Refused(
+            [error("name_unknown", where="node", kind="node", name=name, known=", ".join(known)) for name in unknown]
+        )
+    ranks = {
+        node.number: (bool(own_boot_id) and node.boot_id == own_boot_id, node.name == status.coordinator, node.number)
+        for node in status.nodes
+        if not names or node.name in names
+    }
+    return tuple(sorted(ranks, key=ranks.__getitem__))
+
+
+async def find_obstacles(connection: Connection, name: str) -> list[str]:
+    """Return why the cluster cannot do without a node now. May raise Refused or CallFailed."""
+    status = await connection.send(api.SHOW_CLUSTER())
+    return upgrade_obstacles(status, await connection.send(api.PREVIEW_NODE_LOSS(name)), name)
 
 
 async def has_node_restarted(connection: Connection, name: str, previous: str) -> bool:
@@ -131,10 +324,14 @@ async def has_node_restarted(connection: Connection, name: str, previous: str) -
         node = await connection.send(api.SHOW_NODE(name))
     except CallFailed:  # the responding node may be the one that restarts
         return False
-    return node.incarnation != previous and node.state in {"up", "paused", "draining"}
+    return node.incarnation != previous and node.state in RUNNING_STATES
 
 
-def _aborted_error(node: str, why: str, began_s: float) -> Refused:
+def _not_online(groups: list[str]) -> str:
+    return f"{join_names(groups)} {'is' if len(groups) == 1 else 'are'} not online there" if groups else ""
+
+
+def _stopped(node: str, why: str, began_s: float) -> Refused:
     return Refused([error("upgrade_stopped", node=node, why=why, seconds=f"{time.monotonic() - began_s:.0f}")])
 
 
@@ -144,17 +341,3 @@ async def _try(condition: Callable[[], Awaitable[bool]]) -> bool:
         return await condition()
     except CallFailed:
         return False
-
-
-def upgrade_blockers(status: ClusterStatus, loss: Preview, name: str) -> list[str]:
-    """Return the reasons why node `name` cannot be stopped now. `loss` is the predicted effect of losing it."""
-    others = [node.name for node in status.nodes if node.name != name and node.state not in {"up", "paused"}]
-    found = [f"{join_names(others)} {'is' if len(others) == 1 else 'are'} not up"] if others else []
-    unserved = [group.name for group in status.groups if group.desired_state == "online" and group.state != "online"]
-    if unserved:
-        found.append(f"{join_names(unserved)} {'is' if len(unserved) == 1 else 'are'} not online")
-    if not loss.keeps_majority:
-        found.append("the other nodes would have no majority")
-    if stranded := [one.group for one in loss.unserved if not one.before]:
-        found.append(f"no other node can take {join_names(stranded)}")
-    return found

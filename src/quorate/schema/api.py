@@ -80,6 +80,7 @@ from quorate.schema.resources import (
     NewResource,
     ResourceChange,
 )
+from quorate.schema.rolling_update import UpdateProgressRequest
 from quorate.schema.support import LogChunk, LogRequest, MachineDescription, ResourceLog
 from quorate.schema.tokens import NewTokenResponse, TokenList, TokenRequest
 from quorate.schema.users import (
@@ -106,6 +107,7 @@ RESTORE_TIMEOUT_S: Final = 600.0
 SHOW_CLUSTER: Final = read("/v1/cluster", ClusterStatus)
 CHANGE_CLUSTER: Final = change("PATCH", "/v1/cluster", Role.ADMINISTRATOR, PropertyChange)
 RESUME_FAILOVER: Final = change("POST", "/v1/cluster/resume-failover", Role.OPERATOR, NoInput)
+RECORD_UPDATE_PROGRESS: Final = change("POST", "/v1/cluster/rolling-update", Role.OPERATOR, UpdateProgressRequest)
 SET_CLUSTER_MAINTENANCE: Final = change("POST", "/v1/cluster/maintenance", Role.OPERATOR, MaintenanceRequest)
 RENAME_CLUSTER: Final = change("POST", "/v1/cluster/rename", Role.ADMINISTRATOR, RenameRequest)
 SHOW_CERTIFICATE: Final = read("/v1/cluster/certificate", ClusterCertificateView)

@@ -45,7 +45,7 @@ class ChangeResponse(Value, frozen=True, kw_only=True):
     A preview changes nothing, and its `outcome` is `preview`."""
 
 
-OperationVerb: TypeAlias = Literal["move", "online", "drain", "evict", "rebuild-member", "upgrade"]
+OperationVerb: TypeAlias = Literal["move", "online", "drain", "evict", "rebuild-member", "upgrade", "rolling-update"]
 """What an operation does. `online` starts a group on a node other than its owner."""
 
 
@@ -63,7 +63,7 @@ class Operation(Value, frozen=True, kw_only=True):
     to: str = ""
     """The node that the request names as the target. Empty if it names none."""
     author: str = ""
-    """The user who requested the operation. Known only for operations on groups, and for evictions."""
+    """The user who requested the operation. Known only for operations on groups, evictions and rolling updates."""
     reason: str = ""
     """The reason that `author` gave. Empty if there is none."""
     began_at: Timestamp = ""

@@ -20,6 +20,7 @@ from quorate.model.resources.replication import BackupTimes, Lag, ReplicaRole
 from quorate.model.resources.virtual_ips import VIRTUAL_IP_PROPERTIES
 from quorate.model.resources.workload import DisplayResourceState, GroupState
 from quorate.model.security.users import RoleName
+from quorate.schema.rolling_update import RollingUpdateView
 
 NodeDistance = Literal["same_subnet", "cross_subnet", "cross_site"]
 NodeState = Literal[
@@ -85,6 +86,8 @@ class NodeView(Value, frozen=True, kw_only=True):
     """The names of the groups that the node owns, including offline ones."""
     incarnation: str = ""
     """The id of the node's current or last membership. It changes when the node rejoins. Empty if it was never up."""
+    boot_id: str = ""
+    """An id that changes when the node's machine reboots. Empty if the node was never up."""
     proof: StopProof = ""
     """The proof that nothing from the node's last incarnation is still running. Empty if the node is not down."""
     attestation: str = ""
@@ -508,6 +511,8 @@ class ClusterStatus(Value, frozen=True, kw_only=True):
     """The results of scheduled backups. None if no scheduled backup was ever due."""
     problems: tuple[Problem, ...] = ()
     """What is wrong or at risk now, errors first. Empty if the cluster is healthy."""
+    rolling_update: RollingUpdateView | None = None
+    """The rolling update that is open, if any."""
     lease_ms: int = 0
     """How long a node may run resources without renewing its lease, in milliseconds."""
     cannot_suspend: dict[str, str] = {}

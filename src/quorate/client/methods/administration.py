@@ -5,13 +5,14 @@ Some import slow modules when they run, because every command loads this module.
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Literal
 
 from quorate.client.changes import Subject
 from quorate.client.modes import M, method
-from quorate.client.rolling_upgrade import RollingUpgrade
+from quorate.client.rolling_upgrade import DEFAULT_TRIAL_S, RollingUpgrade, UpgradeOptions
 from quorate.model.backup.archive import BackupRequest
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
 from quorate.model.problems import Refused
@@ -91,30 +92,50 @@ class Administration(Subject[M]):
         install: Callable[[NodeView], object],
         *,
         reboot: Callable[[NodeView], object] | None = None,
+        needs_reboot: Callable[[NodeView], bool] | None = None,
         in_place: bool = False,
         no_restart: bool = False,
         nodes: Collection[str] = (),
         accept_outage: bool = False,
+        failback: bool = True,
+        trial_s: float = DEFAULT_TRIAL_S,
+        key: str = "",
+        own_boot_id: str = "",
         timeout_s: float = 900.0,
         progress: Callable[[str], None] = lambda _: None,
     ) -> list[str]:
-        """Do a rolling upgrade of `nodes`, or of all nodes. Return their names in the order of the upgrade.
+        """Do a rolling update of `nodes`, or of all nodes. Return their names in the order of the update.
 
-        For each node, wait until the cluster can do without it, and call `install`. Then restart the node, or drain it
-        and call `reboot`, and wait until it is up. With `in_place`, its groups keep running instead. With `no_restart`,
-        only `install` is called. The functions are ordinary ones, also with asyncio.
+        For each node, wait until the cluster can do without it, drain it, and call `install`. Then restart the node, or
+        call `reboot` unless `needs_reboot` returns False, and wait until it is up. With `failback`, its groups return.
+        On the first node, they must stay online for `trial_s` seconds. With `in_place`, the groups keep running
+        instead. With `no_restart`, only `install` is called. The functions are ordinary ones, also with asyncio.
 
-        Raise Refused if a step takes more than `timeout_s` seconds, for example because groups would be offline.
+        The cluster records each step. After an interruption, a call with the same `key` and options continues there.
+        If the program runs on a node, give that node's `boot_id` as `own_boot_id`, so that it comes last.
+
+        Raise Refused if a step fails or takes more than `timeout_s` seconds, or if groups would be offline.
         `accept_outage` accepts that. Open the cluster with a `retry_for_s` of at least 20, because nodes restart.
         """
-        if (reboot is not None) + in_place + no_restart > 1:
-            raise ValueError("reboot, in_place and no_restart exclude each other")
-        then: Literal["restart", "continue", "nothing"] = (
-            "nothing" if no_restart else "continue" if in_place else "restart"
+        if (reboot is not None) + in_place + no_restart > 1 or (needs_reboot is not None and reboot is None):
+            raise ValueError("reboot, in_place and no_restart exclude each other, and needs_reboot needs reboot")
+        then: Literal["restart", "reboot", "in_place", "nothing"] = (
+            "nothing" if no_restart else "in_place" if in_place else "restart" if reboot is None else "reboot"
         )
-        return await RollingUpgrade(self._connection, install, reboot, then, accept_outage, timeout_s, progress).run(
-            nodes
+        options = UpgradeOptions(
+            install=install,
+            then=then,
+            reboot=reboot,
+            needs_reboot=needs_reboot,
+            digest=hashlib.sha256(repr((key, then, sorted(nodes))).encode()).hexdigest(),
+            own_boot_id=own_boot_id,
+            accepts_outage=accept_outage,
+            fails_back=failback,
+            trial_s=trial_s,
+            timeout_s=timeout_s,
+            say=progress,
         )
+        return await RollingUpgrade(self._connection, options).run(nodes)
 
     @method
     async def support_bundle(self, to: Path, *, since_s: float = 86_400.0, limit_bytes: int = 50 << 20) -> list[str]:

@@ -14,6 +14,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import cache_freshness, format_rfc3339
 from quorate.control.groups.move import cancel_move
 from quorate.control.nodes.pause_drain_stop import resume_node
+from quorate.control.nodes.rolling_update import cancel_rolling_update
 from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -36,6 +37,9 @@ def _in_progress(view: ClusterView) -> Iterator[Operation]:
         if move is not None and not move.cancels and group in view.groups:
             verb: OperationVerb = "online" if move.starts else "move"
             yield _operation(view, move.id, verb, group=group, author=move.author, reason=move.reason, to=move.to)
+    if (update := view.rolling_update) is not None:
+        node = update.record.progress.remaining[0]
+        yield _operation(view, update.record.id, "rolling-update", node=node, author=update.record.author)
     for number, known in view.node_intents.items():
         wanted = known.record
         if wanted.drain and _has_groups(view, number):
@@ -77,7 +81,7 @@ def _operation(
 
 
 def cancel_operation(view: ClusterView, operation: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Cancel the operation with this id: a move, a drain, or an eviction whose node still has groups.
+    """Cancel the operation with this id: a move, a drain, a rolling update, or an eviction whose node still has groups.
 
     If the operation moves several groups, all these moves are canceled. Raises Refused if no such operation is in
     progress, or if it cannot be canceled.
@@ -109,6 +113,8 @@ def _cancel(view: ClusterView, operation: Operation, change_context: ChangeConte
             return cancel_move(view, operation.name, change_context)
         case "drain" | "evict":
             return resume_node(view, operation.name, ResumeRequest(), change_context)
+        case "rolling-update":
+            return cancel_rolling_update(view, change_context)
         case "rebuild-member" | "upgrade":
             where, name = quote_name(operation.id), operation.name
             raise Refused([error("operation_cannot_be_cancelled", where="id", id=where, node=name)])

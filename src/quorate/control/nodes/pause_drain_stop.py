@@ -24,7 +24,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.nodes import NodeIntent, NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, build_capped_problems, error, quote_name, warning
 from quorate.model.records import unchanged_guard
 from quorate.model.resources.workload import should_group_be_online
@@ -63,12 +63,7 @@ def resume_node(
     if intent.stopping:
         raise Refused([error("node_stopping", where="node", node=node.name)])
     back = change_context.audit_id if request.failback == "immediate" else ""
-    wanted = NodeIntent(
-        maintenance=intent.maintenance,
-        requested_at_s=intent.requested_at_s,
-        failback_after_drain=back,
-        upgrade=intent.upgrade,
-    )
+    wanted = intent.resumed(failback=back)
     if replace(intent, failback_after_drain="") == replace(wanted, failback_after_drain="") and not back:
         return no_change(ChangeResult(id=str(node.node), name=node.name, changed=False))
     # An eviction can be canceled only while the node is up: a down node's vote may already be removed.

@@ -148,6 +148,7 @@ def to_node_view(context: ReadContext, node: int, *, with_defaults: bool = False
         api_port=spec.api_port,
         groups=tuple(sorted(owned)),
         incarnation=member.record.incarnation if member else "",
+        boot_id=member.record.boot_id if member else "",
         proof=member.record.proof if member and down else "",
         attestation=_attestation(member.record) if member else "",
         suspected=member is not None and not down and member.record.suspicion is not None,

@@ -14,6 +14,7 @@ from quorate.control.groups.checkpoints import checkpoint_save_errors
 from quorate.control.groups.maintenance import maintenance_warnings
 from quorate.control.local_time import decision_time_at, format_local_time, format_time_suffix
 from quorate.control.nodes.rebuild_member import etcd_member_problems
+from quorate.control.nodes.rolling_update import rolling_update_view, rolling_update_warnings
 from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked_actions import (
     failed_stop_problems,
@@ -132,6 +133,7 @@ def cluster_status(context: ReadContext, *, with_output: bool = False) -> Cluste
         networks=to_network_views(view),
         backup=view.backup.record if view.backup is not None else None,
         problems=tuple(sorted(problems, key=lambda one: one.severity is not Severity.ERROR)),
+        rolling_update=rolling_update_view(view),
         lease_ms=round(1000 * timings.lease_s),
         cannot_suspend={
             node_name(view, node): why
@@ -181,7 +183,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
             found.append(
                 warning("node_runs_previous_version", where=where, node=name, running=software.version, installed=newer)
             )
-    found += upgrade_problems(view)
+    found += upgrade_problems(view) + rolling_update_warnings(view, context.wall_time_s())
     for node in sorted(view.nodes):
         if view.node_intent(node).eviction is not None:
             found += _eviction_problems(view, node, context.wall_time_s())

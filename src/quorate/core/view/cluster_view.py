@@ -24,6 +24,7 @@ from quorate.model.cluster.fencing import FenceDevice, FenceHistory
 from quorate.model.cluster.lease_expiry import LeaseExpiryStatus
 from quorate.model.cluster.membership import ClusterFormationRecord, NodeFailureHistory, WatchdogStatus
 from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, EvictedNode, NodeIntent, NodeSpec
+from quorate.model.cluster.rolling_update import RollingUpdate
 from quorate.model.cluster.topology import HeartbeatPathsStatus, NetworkSpec, NodeAdaptersStatus
 from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.history.planned_moves import PlannedMoves
@@ -142,6 +143,7 @@ class ClusterView:
     def __init__(self) -> None:
         self.authority = AuthorityView(frozenset())
         self.cluster: Versioned[ClusterSpec] | None = None
+        self.rolling_update: Versioned[RollingUpdate] | None = None
         self.cluster_intent: Versioned[ClusterIntent] | None = None
         self.formed: Versioned[ClusterFormationRecord] | None = None
         self.nodes: dict[int, Versioned[NodeSpec]] = {}
@@ -261,6 +263,7 @@ class ClusterView:
                 table.clear()
         self.cluster_intent = self.formed = self.backup = self.quorum = self.forced = self.key_change = None
         self.cluster_certificate = self.fault_domains = self.last_assigned = self.last_specified = None
+        self.rolling_update = None
         self._complete_revision = 0
         self.occupancy.clear()
         self.authority.reset(position, kept)
@@ -392,6 +395,8 @@ class ClusterView:
                 self.last_assigned = record.raw()
             case keys.INTENT_CLUSTER:
                 self.cluster_intent = record.read(ClusterIntent)
+            case keys.ROLLING_UPDATE:
+                self.rolling_update = record.read(RollingUpdate)
             case keys.CLUSTER_FORMATION:
                 self.formed = record.read(ClusterFormationRecord)
             case keys.KEY_ROTATION:

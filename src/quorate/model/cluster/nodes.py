@@ -139,6 +139,15 @@ class NodeIntent(Value, frozen=True, kw_only=True):
     """ID of the request for an immediate failback to this node after a drain."""
     maintenance: Maintenance | None = None
 
+    def resumed(self, *, failback: str = "") -> NodeIntent:
+        """Return the intent without a pause, drain or eviction. `failback` is the id of a request for one."""
+        return NodeIntent(
+            maintenance=self.maintenance,
+            requested_at_s=self.requested_at_s,
+            failback_after_drain=failback,
+            upgrade=self.upgrade,
+        )
+
 
 class ClusterIntent(Value, frozen=True, kw_only=True):
     """The desired state of the whole cluster: whether it is in maintenance mode."""

@@ -217,10 +217,39 @@ PROBLEMS: Final[Messages] = {
         remedy="first make sure that each other node ({others}) is off, or shows in its status that it has no lease. "
         "Otherwise there will be two clusters, and groups will run twice",
     ),
+    "other_update_is_open": Message(
+        "{author} has begun a rolling update with other commands or options, and it has not ended",
+        cause="Two updates at once could stop two nodes at once.",
+        remedy="to continue that update, repeat its command; or end it: quorate cluster operations --cancel {id}",
+        status=409,
+    ),
+    "update_superseded": Message(
+        "the rolling update was cancelled, or another command has continued it",
+        cause="Only one command at a time may execute its steps.",
+        remedy="see who updates the cluster: quorate cluster operations",
+        status=409,
+    ),
+    "update_unfinished": Message(
+        "the rolling update by {author} has stopped at {node!n}: {why}",
+        cause="The node may still be drained, and the nodes after it are not updated.",
+        remedy="to continue, repeat the command `quorate cluster upgrade`; or end the update, and resume the node: "
+        "quorate cluster operations --cancel {id}",
+    ),
+    "upgrade_program_missing": Message(
+        "the program {program} of {option} is not installed on this machine",
+        cause="The commands run on this machine, and not on the nodes.",
+        remedy="install it, or let ssh run it on each node: {option} 'ssh {{node}} ...'",
+    ),
     "upgrade_command_failed": Message(
         "the command for {node!n} failed: {why}",
-        cause="The upgrade stops here. The nodes before it are upgraded, and this one and the others are not.",
-        remedy="repair the cause, then run the same command again; --node NODE upgrades single nodes",
+        cause="The update stops here. The nodes before it are done, and this one stays drained.",
+        remedy="repair the cause, and repeat the command to continue. To change the command, first cancel the "
+        "update: quorate cluster operations",
+    ),
+    "upgrade_command_form": Message(
+        "the command of {option} cannot be split into words: {why}",
+        cause="The command is split as a shell would do it.",
+        remedy="close each quote",
     ),
     "upgrade_placeholder": Message(
         "the command contains {{{placeholder}}}, which stands for nothing",

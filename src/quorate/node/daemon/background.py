@@ -36,6 +36,7 @@ from quorate.node.tasks.cluster.evictions import EvictionTask
 from quorate.node.tasks.cluster.fencing import FencingTask
 from quorate.node.tasks.cluster.installed_version import watch_installed_version
 from quorate.node.tasks.cluster.networks import NetworkTask
+from quorate.node.tasks.cluster.rolling_update import RollingUpdateTask
 from quorate.node.tasks.database.backups import BackupTask
 from quorate.node.tasks.database.compaction import CompactionTask
 from quorate.node.tasks.database.read_position import LastReadRevisionTask
@@ -91,6 +92,7 @@ class BackgroundTasks:
         self._run_loop = run_loop
         self._listeners = listeners
         self.evictions = EvictionTask(context)
+        self.rolling_update = RollingUpdateTask(context)
         self.networks = NetworkTask(context)
         self.units = UnitControlTask(context)
         self.servers = UnmanagedServerTask(context, os.getppid())
@@ -169,7 +171,8 @@ class BackgroundTasks:
         """Notify the tasks of store changes. `batch` is None after a full reload of the store."""
         changed = None if batch is None else [change.key for change in batch.changes]
         contained = self._context.supervisor.catch_errors
-        for task in (self.units, self.servers, self.types, self.leftovers, self.cluster_certificate, self.readiness):
+        waiting = (self.units, self.servers, self.types, self.leftovers, self.cluster_certificate, self.readiness)
+        for task in (*waiting, self.rolling_update):
             task.wake.on_change(batch)
         with contained("networks"):
             self.networks.on_change(batch)
@@ -218,6 +221,7 @@ class BackgroundTasks:
             "local copy": self.store_snapshot.run,
             "read position": self.read_position.run,
             "evictions": self.evictions.run,
+            "rolling update": self.rolling_update.run,
             "installed version": lambda: watch_installed_version(context),
             "upgrade": self.upgrade.run,
             "monitor heartbeats": self.monitors.run,

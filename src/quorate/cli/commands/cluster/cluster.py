@@ -28,6 +28,8 @@ from quorate.cli.session import (
 from quorate.cli.terminal import echo
 from quorate.cli.wait_for_stop import has_node_stopped, poll_then_exit
 from quorate.client.endpoints import local_socket
+from quorate.client.modes import run_blocking
+from quorate.client.rolling_upgrade import find_obstacles, upgrade_order
 from quorate.model.problems import Refused, error
 from quorate.model.text.formatting import pluralize
 from quorate.schema import api
@@ -137,10 +139,10 @@ def tls_certificate(session: Session, certificate: str | None, key: str | None, 
 def operations(session: Session, operation_id: str | None, cancel: bool) -> None:
     r"""List the operations in progress, or cancel one.
 
-    These are moves, drains, evictions, and rebuilds of etcd members, oldest first.
+    These are moves, drains, evictions, rolling updates, and rebuilds of etcd members, oldest first.
 
-    You can cancel a move, a drain, or an eviction whose node still has groups. A group that has begun to move returns
-    to its node. A drained node takes groups again.
+    You can cancel a move, a drain, a rolling update, or an eviction whose node still has groups. A group that has
+    begun to move returns to its node. A drained node takes groups again.
 
     \b
     Examples:
@@ -167,6 +169,12 @@ def operations(session: Session, operation_id: str | None, cancel: bool) -> None
     "--reboot", callback=reject_empty, metavar="COMMAND", help="Also reboot the machine of each node with this command."
 )
 @click.option(
+    "--reboot-if",
+    callback=reject_empty,
+    metavar="COMMAND",
+    help="Reboot only if this command exits with 0. Exit status 1 means that the node needs no reboot.",
+)
+@click.option(
     "--in-place",
     is_flag=True,
     help="Restart no node. Each node continues with the installed version, while its groups keep running.",
@@ -174,6 +182,16 @@ def operations(session: Session, operation_id: str | None, cancel: bool) -> None
 @click.option("--no-restart", is_flag=True, help="Only run the command. The nodes keep their version for now.")
 @click.option("--node", "nodes", multiple=True, callback=reject_empty, metavar="NODE", help="Upgrade only this node.")
 @click.option("--accept-outage", is_flag=True, help="Continue even if groups are offline meanwhile.")
+@click.option("--no-failback", is_flag=True, help="Do not move the groups back to an updated node.")
+@click.option(
+    "--trial",
+    "trial_s",
+    type=QuantityType("s", 86_400),
+    default="30s",
+    show_default=True,
+    help="How long the groups must stay online on the first updated node, before the next node begins.",
+)
+@click.option("--dry-run", "is_dry_run", is_flag=True, help="Show the order of the nodes and all obstacles.")
 @click.option(
     "--timeout",
     "limit_s",
@@ -187,19 +205,23 @@ def upgrade(
     session: Session,
     command: str,
     reboot: str | None,
+    reboot_if: str | None,
     in_place: bool,
     no_restart: bool,
     nodes: tuple[str, ...],
     accept_outage: bool,
+    no_failback: bool,
+    trial_s: int,
+    is_dry_run: bool,
     limit_s: int,
 ) -> None:
-    r"""Do a rolling upgrade, one node at a time.
+    r"""Update or patch the nodes, one at a time (rolling upgrade).
 
-    For each node, the command waits until the cluster can do without this node. Then it runs your command, moves the
-    groups away, restarts the node, and waits until it is up again. With --in-place, the groups stay and keep running.
+    For each node, the command waits until the cluster can do without it, and moves its groups away. Then it runs your
+    command, restarts or reboots the node, and moves the groups back. With --in-place, the groups stay and keep running.
 
-    If a step fails, or if the cluster would lose its redundancy, the upgrade stops there. Run the same command again to
-    continue.
+    If a step fails, the update stops there. Repeat the same command, on any machine, to continue. If you run it on a
+    node, that node comes last, and the cluster resumes it after its reboot.
 
     \b
     Examples:
@@ -207,16 +229,18 @@ def upgrade(
       quorate cluster upgrade --command "ssh {node} sudo apt-get install --yes quorate"
       quorate cluster upgrade --command "ssh {node} sudo apt-get upgrade --yes" --reboot "ssh {node} sudo reboot"
     """
-    from quorate.cli.upgrade_commands import run_install, run_reboot, shell_operators, unknown_placeholders
+    from quorate.cli.upgrade_commands import ask_for_reboot, command_problems, own_boot_id, run_install, run_reboot
 
-    if wrong := unknown_placeholders(f"{command} {reboot or ''}"):
-        raise Refused([error("upgrade_placeholder", placeholder=name) for name in wrong])
-    if operators := [*shell_operators(command), *shell_operators(reboot or "")]:
-        raise Refused([error("upgrade_without_shell", operators=" ".join(operators))])
     if no_restart:
-        refuse_options("with --no-restart", "reboot", "in_place")
+        refuse_options("with --no-restart", "reboot", "in_place", "no_failback", "trial_s")
     if in_place:
-        refuse_options("with --in-place", "reboot")
+        refuse_options("with --in-place", "reboot", "no_failback", "trial_s")
+    if reboot is None:
+        refuse_options("without --reboot", "reboot_if")
+    if problems := command_problems({"--command": command, "--reboot": reboot, "--reboot-if": reboot_if}):
+        raise Refused(problems)
+    if is_dry_run:
+        return _show_upgrade_plan(session, nodes, own_boot_id())
     session.retry_for_s = DAEMON_RESTART_TIMEOUT_S  # the responding daemon may be the one that is replaced
 
     def say(text: str) -> None:
@@ -225,16 +249,39 @@ def upgrade(
     upgraded = session.cluster.upgrade(
         partial(run_install, command, say),
         reboot=partial(run_reboot, reboot) if reboot else None,
+        needs_reboot=partial(ask_for_reboot, reboot_if, say) if reboot_if else None,
         in_place=in_place,
         no_restart=no_restart,
         nodes=nodes,
         accept_outage=accept_outage,
+        failback=not no_failback,
+        trial_s=trial_s,
+        key=repr((command, reboot, reboot_if)),
+        own_boot_id=own_boot_id(),
         timeout_s=limit_s,
         progress=say,
     )
     if session.as_json:
         return session.print_json({"upgraded": upgraded})
-    echo(f"{pluralize(len(upgraded), 'node')}: done")
+    return echo(f"{pluralize(len(upgraded), 'node')}: done")
+
+
+def _show_upgrade_plan(session: Session, names: tuple[str, ...], own_boot_id: str) -> None:
+    status = session.call(api.SHOW_CLUSTER())
+    name_of, update = {node.number: node.name for node in status.nodes}, status.rolling_update
+    order = upgrade_order(status, names, own_boot_id) if update is None else update.progress.remaining
+    plan = {
+        name_of[node]: run_blocking(find_obstacles(session.connection, name_of[node]))
+        for node in order
+        if node in name_of
+    }
+    if session.as_json:
+        return session.print_json({"order": list(plan), "obstacles": plan, "continues": update is not None})
+    if update is not None:
+        echo(f"the update that {update.author} began is open, and only its command can continue it")
+    for number, (name, obstacles) in enumerate(plan.items(), 1):
+        echo(f"{number}. {name}" + (f": would wait, because {'; '.join(obstacles)}" if obstacles else ""))
+    return None
 
 
 @cluster.command("upgrade-level")
