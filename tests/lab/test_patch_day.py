@@ -65,11 +65,11 @@ def test_each_machine_reboots_once_and_no_failure_is_recorded() -> None:
         run_long(lab, "add", "db", "--postgresql", "--address", "10.77.9.101/24", "--preferred", "node1")
 
         with start_update(lab):
-            node = shut_down_as_requested(lab, 1)
+            first = shut_down_as_requested(lab, 1)
             kill = ("pkill", "-KILL", "-f", "cluster upgrade")  # as if the terminal were closed
             backends.run(lab.backend, lab.machine(1), kill).check_returncode()
         with start_update(lab) as update:
-            lab.power_on(node)
+            lab.power_on(first)
             lab.power_on(shut_down_as_requested(lab, 2))
             assert update.wait(TIMEOUT_S) == 0
         lab.power_on(shut_down_as_requested(lab, 3))

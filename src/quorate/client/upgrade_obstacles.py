@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from quorate.model.text.formatting import join_names
+from quorate.model.text.formatting import humanize_identifier, join_names
 from quorate.schema.objects import ClusterStatus
 from quorate.schema.previews import Preview
 
@@ -30,10 +30,10 @@ def _obstacles(status: ClusterStatus, loss: Preview, name: str) -> Iterator[str]
     if stranded := [one.group for one in loss.unserved if not one.before]:
         yield f"no other node can take {join_names(stranded)}"
     yield from (f"{one.group} would not start on {one.target}: {one.not_ready}" for one in loss.steps if one.not_ready)
-    for group in (one for one in status.groups if one.desired_state == "online" and one.replication is not None):
+    for group in (one for one in status.groups if one.desired_state == "online"):
         for replica in group.replication.replicas if group.replication is not None else ():
             if replica.role not in FOLLOWING_ROLES and replica.node not in {name, *absent}:
-                yield f"the replica of {group.name} on {replica.node} is {replica.role.replace('_', ' ')}"
+                yield f"the replica of {group.name} on {replica.node} is {humanize_identifier(replica.role)}"
     # The node's own faults are no reason to wait, because the update may be their remedy.
     own = f"node.{name}"
     yield from (one.what for one in status.problems if one.code in BLOCKING_PROBLEM_CODES and one.where != own)

@@ -45,6 +45,8 @@ class Cloud:
         vpc = ec2.create_vpc(SUBNET)
         subnet = ec2.create_subnet(vpc.id, SUBNET)
         self.interfaces = {machine: ec2.create_network_interface(subnet, None).id for machine in "123"}
+        for interface in self.interfaces.values():  # as the manual says
+            ec2.get_network_interface(interface).source_dest_check = False
         self.tables = [ec2.create_route_table(vpc.id).id for _ in range(2)]
         self.moto = create_backend_app("ec2")
 
