@@ -28,6 +28,6 @@ def check_no_false_warning(cluster: Lab | Callable[..., subprocess.CompletedProc
         findings = [(node["node"], one) for node in found["nodes"] for one in node["findings"]]
         print(group, *findings, sep="\n")
         assert [one for one in findings if one[1]["result"] == "failed" or one[1]["code"] == "check_ended"] == []
-        assert (found["drift"], {node["state"] for node in found["nodes"]}) == ([], {"ready"})
+        assert (found["drift"], {node["state"] for node in found["nodes"]}) == ([], {"ready"}), found
     problems = json.loads(run("status", "--json").stdout)["problems"]
     assert [one["what"] for one in problems if one["code"] in ABOUT_SERVICES] == []

@@ -52,14 +52,19 @@ async def test_node_checks_without_a_request_and_again_on_request(tmp_path: Path
         assert world.view.readiness[1].record.resources[resource].findings[0].code == "config_test"
 
 
-async def test_running_test_is_killed_when_its_group_is_sent_to_the_node(tmp_path: Path) -> None:
+async def test_running_test_is_killed_when_its_group_is_sent_to_the_node_and_repeated_later(tmp_path: Path) -> None:
     file = tmp_path / "pid"
-    async with checking(tmp_path, config_test=f"/bin/sh -c 'sleep 600 & echo $! >{file}; wait'") as (world, task, _):
+    hangs_once = f"/bin/sh -c 'test -s {file} && exit; sleep 600 & echo $! >{file}; wait'"
+    async with checking(tmp_path, config_test=hangs_once) as (world, task, resource):
         ticket = task.request([world.group_id("web")])
         await until(lambda: file.exists() and file.read_text())
         await world.assign("web", 1, number=2)
         task.wake.trigger()
-        await until(lambda: 1 in world.view.readiness and world.view.readiness[1].record.requested_s == ticket)
+        await until(lambda: 1 in world.view.readiness)
         assert world.view.failed_readiness == {}, "the test has not reached its timeout"
+        assert world.view.readiness[1].record.requested_s != ticket, "there is no result yet"
         command = Path(f"/proc/{int(file.read_text())}/cmdline")
         await until(lambda: not command.exists() or not command.read_bytes())
+        await world.report_desired_states("web")
+        await until(lambda: world.view.readiness[1].record.requested_s == ticket)
+        assert current_result(world.view, resource, 1) is not None

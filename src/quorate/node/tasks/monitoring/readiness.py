@@ -40,6 +40,8 @@ MIN_PAUSE_S: Final = 20.0
 """The pause after a check that a change has caused. It limits the CPU time in a cluster that changes all the time."""
 EARLY_CHECK_S: Final = CHECK_INTERVAL_S / 2
 """When a periodic check is due, those that would follow within this time run with it, and share its subprocess."""
+REQUEST_PATIENCE_S: Final = 30.0
+"""How long a requested check waits for a group that starts or stops on this node."""
 MAX_BATCH_RESOURCES: Final = 500
 MAX_RESULT_BYTES: Final = 16 << 20
 _WATCHED: Final = (keys.SPEC, keys.MEMBER, keys.ASSIGNMENT, keys.STATUS, keys.REPLICATION, keys.KEY_ROTATION)
@@ -53,7 +55,7 @@ class ReadinessTask:
         self.wake = StoreChangeWaiter(_WATCHED, CHECK_INTERVAL_S)
         self._schedule = ReadinessSchedule("", None)
         self._requested = set[str]()
-        self._requested_s = 0.0
+        self._requested_s = self._served_s = self._patient_until_s = 0.0
         self._has_request = asyncio.Event()
         self._changes_wait_until_s = 0.0
 
@@ -61,6 +63,7 @@ class ReadinessTask:
         """Check these groups now. Return the value of `ReadinessStatus.requested_s` that will announce the results."""
         self._requested.update(groups)
         self._requested_s = max(self._context.wall_time_s(), self._requested_s + 0.001)
+        self._patient_until_s = asyncio.get_running_loop().time() + REQUEST_PATIENCE_S
         self._has_request.set()
         self.wake.trigger()
         return self._requested_s
@@ -101,7 +104,7 @@ class ReadinessTask:
         groups, requested_s, self._requested = self._requested, self._requested_s, set()
         planned = await self._plan(key)
         requested = {own for own, inputs in planned.items() if inputs.group in groups}
-        due = self._due(planned, requested)
+        due, unserved = self._due(planned, requested), set(requested)
         for at in range(0, len(due), MAX_BATCH_RESOURCES):
             results = await self._check([planned[own] for own in due[at : at + MAX_BATCH_RESOURCES]], digest_key)
             current = plan_checks(view, node, key, {planned[own].group for own in results})
@@ -109,6 +112,12 @@ class ReadinessTask:
                 if current.get(own) == planned[own]:
                     now_s, wall_s = loop.time(), context.wall_time_s()
                     schedule.record(planned[own], result, now_s, wall_s, is_requested=own in requested)
+                    unserved.discard(own)
+        # A check that had to give way has no new result, so the request must not be announced as served.
+        is_postponed = bool(unserved) and loop.time() < self._patient_until_s
+        if is_postponed:
+            self._requested.update(planned[own].group for own in unserved)
+        self._served_s = requested_s = self._served_s if is_postponed else requested_s
         planned = await self._plan(key) if due else planned
         status, known = schedule.status(view, node, planned, key, requested_s), view.readiness.get(node)
         is_new = status != known.record if known is not None else bool(planned or requested_s)
@@ -116,6 +125,7 @@ class ReadinessTask:
         if not is_stored or self._has_request.is_set():
             return loop.time()
         waiting = [self._changes_wait_until_s] if any(map(self._may_check, schedule.changed(planned))) else []
+        waiting += [loop.time()] if is_postponed else []  # after the usual pause
         by_time = sorted((at_s, own) for own, at_s in schedule.due_s(planned).items())
         return min([*waiting, next((at_s for at_s, own in by_time if self._may_check(own)), math.inf)])
 
