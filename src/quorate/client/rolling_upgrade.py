@@ -6,7 +6,7 @@ Each step can be repeated, so an update that was interrupted anywhere continues 
 from __future__ import annotations
 
 import contextlib
-import secrets
+import os
 import time
 from collections.abc import Awaitable, Callable, Collection
 from typing import Final, Literal, assert_never
@@ -97,7 +97,7 @@ class RollingUpgrade:
 
     async def _save(self, progress: UpdateProgress) -> None:
         if self._token is not None:
-            token = secrets.token_hex(8)
+            token = os.urandom(8).hex()
             body = UpdateProgressRequest(
                 digest=self._options.digest, previous_token=self._token, token=token, progress=progress
             )

@@ -5,7 +5,6 @@ Some import slow modules when they run, because every command loads this module.
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Literal
@@ -117,6 +116,8 @@ class Administration(Subject[M]):
         Raise Refused if a step fails or takes more than `timeout_s` seconds, or if groups would be offline.
         `accept_outage` accepts that. Open the cluster with a `retry_for_s` of at least 20, because nodes restart.
         """
+        import hashlib  # it is slow to import
+
         if (reboot is not None) + in_place + no_restart > 1 or (needs_reboot is not None and reboot is None):
             raise ValueError("reboot, in_place and no_restart exclude each other, and needs_reboot needs reboot")
         then: Literal["restart", "reboot", "in_place", "nothing"] = (

@@ -156,7 +156,7 @@ def _past_failure_warning(view: ClusterView, group: GroupSpec, wall_s: float) ->
             where=f"group.{group.name}",
             group=group.name,
             nodes=join_names([node_name(view, one) for one in nodes]),
-            resource=last.resource.name,
+            resource=view.resource_name(last.resource),
             at=format_time_suffix(view, wall_s, last.at_s),
             detail=last.detail,
             node=node_name(view, node),
