@@ -141,14 +141,14 @@ def test_own_machine_comes_last_and_the_cluster_ends_the_update(site: Site) -> N
 
 def test_restart_of_quorate_is_no_reboot(site: Site) -> None:
     with pytest.raises(Refused, match="has not come back from a reboot"):
-        site.update(reboot=lambda node: site.change_member(node.number, incarnation="2.other"), timeout_s=1)
-    assert site.done == ["install node2"]
+        site.update(nodes=["node3"], reboot=lambda _: site.change_member(3, incarnation="3.other"), timeout_s=0)
+    assert site.done == ["install node3"]
 
 
 def test_no_machine_reboots_if_another_one_has_failed_during_the_update(site: Site) -> None:
     site.after_install = lambda _: site.change_member(3, state="down")
     with pytest.raises(Refused, match="node3 is not up"):
-        site.update(timeout_s=1)
+        site.update(nodes=["node1"], timeout_s=0)
     assert site.reboots() == []
 
 

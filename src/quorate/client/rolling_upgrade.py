@@ -25,7 +25,6 @@ from quorate.schema.objects import ClusterStatus, NodeView
 from quorate.schema.rolling_update import UpdateProgressRequest
 
 POLL_INTERVAL_S: Final = 1.0
-DEFAULT_TRIAL_S: Final = 30.0
 RUNNING_STATES: Final = frozenset({"up", "paused", "draining"})
 
 

@@ -11,7 +11,6 @@ from typing import Literal
 
 from quorate.client.changes import Subject
 from quorate.client.modes import M, method
-from quorate.client.rolling_upgrade import DEFAULT_TRIAL_S, RollingUpgrade, UpgradeOptions
 from quorate.model.backup.archive import BackupRequest
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
 from quorate.model.problems import Refused
@@ -97,7 +96,7 @@ class Administration(Subject[M]):
         nodes: Collection[str] = (),
         accept_outage: bool = False,
         failback: bool = True,
-        trial_s: float = DEFAULT_TRIAL_S,
+        trial_s: float = 30.0,
         key: str = "",
         own_boot_id: str = "",
         timeout_s: float = 900.0,
@@ -116,7 +115,9 @@ class Administration(Subject[M]):
         Raise Refused if a step fails or takes more than `timeout_s` seconds, or if groups would be offline.
         `accept_outage` accepts that. Open the cluster with a `retry_for_s` of at least 20, because nodes restart.
         """
-        import hashlib  # it is slow to import
+        import hashlib
+
+        from quorate.client.rolling_upgrade import RollingUpgrade, UpgradeOptions
 
         if (reboot is not None) + in_place + no_restart > 1 or (needs_reboot is not None and reboot is None):
             raise ValueError("reboot, in_place and no_restart exclude each other, and needs_reboot needs reboot")
