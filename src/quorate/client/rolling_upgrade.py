@@ -84,7 +84,7 @@ class RollingUpgrade:
         self._progress = UpdateProgress(remaining=upgrade_order(status, names, self._options.own_boot_id))
         if (known := status.rolling_update) is None:
             return
-        # The update may have begun on another machine. This one must still come last.
+        # The update may have begun on another machine, so move the local node to the end of the order.
         own = {node.number for node in status.nodes if node.boot_id and node.boot_id == self._options.own_boot_id}
         begun, nodes = int(known.progress.step != "wait"), known.progress.remaining
         remaining = (*nodes[:begun], *sorted(nodes[begun:], key=own.__contains__))

@@ -34,7 +34,7 @@ def _obstacles(status: ClusterStatus, loss: Preview, name: str) -> Iterator[str]
         for replica in group.replication.replicas if group.replication is not None else ():
             if replica.role not in FOLLOWING_ROLES and replica.node not in {name, *absent}:
                 yield f"the replica of {group.name} on {replica.node} is {humanize_identifier(replica.role)}"
-    # The node's own faults are no reason to wait, because the update may be their remedy.
+    # Problems of this node do not block its update, because the update may fix them.
     own = f"node.{name}"
     yield from (one.what for one in status.problems if one.code in BLOCKING_PROBLEM_CODES and one.where != own)
 

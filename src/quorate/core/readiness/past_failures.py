@@ -1,4 +1,4 @@
-"""Find the standbys on which a group has really failed. A readiness check cannot find every fault."""
+"""Find the standbys on which a group has failed before. A readiness check cannot find every fault."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from quorate.model.resources.workload import GroupStatus, ResourceSpec
 
 
 class PastFailure(LocalValue):
-    """The failure with which a group has left a node."""
+    """The resource failure that caused a group to fail over from a node."""
 
     resource: ResourceSpec
     detail: str
@@ -37,7 +37,7 @@ def _failure(view: ClusterView, node: int, report: GroupStatus) -> PastFailure |
     if (member := view.authority.up().get(node)) is None or member.record.incarnation != report.incarnation:
         return None
     spec = view.find_resource(group, why.subject)
-    # The readiness check sees all that a virtual IP needs, and a replica keeps running, so both show their repair.
+    # For a virtual IP or a replica, the status already shows whether the fault still exists.
     if spec is None or spec.type in VIRTUAL_IP_PROPERTIES or spec.is_replicated or spec.id not in report.resources:
         return None
     at_s, result = report.resources[spec.id].failed_at_s, current_result(view, spec.id, node)

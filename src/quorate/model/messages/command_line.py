@@ -242,7 +242,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "upgrade_command_failed": Message(
         "the command for {node!n} failed: {why}",
-        cause="The update stops here. The nodes before it are done, and this one stays drained.",
+        cause="The update stops here. The nodes before it are done, and a drained node stays drained.",
         remedy="repair the cause, and repeat the command to continue. To change the command, first cancel the "
         "update: quorate cluster operations",
     ),
