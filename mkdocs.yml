@@ -67,6 +67,7 @@ nav:
       - howto/ansible.md
       - howto/proxy.md
       - howto/back-up.md
+      - howto/rebuild-a-cluster.md
       - howto/upgrade.md
       - howto/remove-a-node.md
   - Monitoring and troubleshooting:

@@ -34,6 +34,8 @@ settings.load_profile("quorate")
 """A property has no deadline, because the machine may be busy; `bench/` measures time. `./test` always uses the same
 examples. The soak uses new ones, and many more."""
 
+os.environ.pop("SUDO_USER", None)  # it would become the author of changes
+
 gc.set_threshold(50_000)  # `leaks` collects after each test anyway
 
 pytest_plugins = [

@@ -4,5 +4,5 @@
   <description>A node of a Quorate cluster: REST API, heartbeats, cluster database and web console.</description>
   <port protocol="tcp" port="7400"/>
   <port protocol="udp" port="7401"/>
-  <port protocol="tcp" port="7402-7404"/>
+  <port protocol="tcp" port="7402-7405"/>
 </service>

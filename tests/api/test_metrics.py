@@ -7,14 +7,13 @@ import json
 import re
 import subprocess
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
 
-import httpx2
 import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.database_group import DatabaseGroup
+from servers.prometheus import prometheus
 from servers.rest_server import Rest, codes, rest_server
 
 from quorate.control.groups.group import start_group, stop_group
@@ -145,44 +144,6 @@ def test_each_alert_rule_notices_its_problem_and_nothing_else() -> None:
     assert names == set(re.findall(r"\n\| `(Quorate\w+)", PAGE.read_text()))
 
 
-@asynccontextmanager
-async def prometheus(directory: Path, rest: Rest) -> AsyncIterator[httpx2.AsyncClient]:
-    """Run Prometheus, as the how-to page describes it, but with short intervals. Return a client for its API."""
-    certificate = {"cert_file": f"{rest.root}/viewer/client.pem", "key_file": f"{rest.root}/viewer/client.key"}
-    job = {
-        "job_name": "quorate",
-        "scheme": "https",
-        "tls_config": {"ca_file": f"{rest.root}/viewer/node-ca.pem", **certificate},
-        "static_configs": [{"targets": [f"127.0.0.1:{rest.port}"], "labels": {"cluster": "alpha"}}],
-    }
-    intervals = {"scrape_interval": "1s", "evaluation_interval": "1s"}
-    settings = {"global": intervals, "rule_files": [str(ALERTS)], "scrape_configs": [job]}
-    (directory / "prometheus.json").write_text(json.dumps(settings))  # JSON is valid YAML
-    process = await asyncio.create_subprocess_exec(
-        "prometheus",
-        f"--config.file={directory}/prometheus.json",
-        f"--storage.tsdb.path={directory}/data",
-        "--web.listen-address=127.0.0.1:0",
-        stderr=subprocess.PIPE,
-    )
-    assert process.stderr is not None
-    try:
-        address = None
-        while address is None:
-            line = (await process.stderr.readline()).decode()
-            assert line, "Prometheus has ended"
-            address = re.search(r'"Listening on" address=(\S+)', line)
-        reading = asyncio.create_task(process.stderr.read())  # a full pipe would stop Prometheus
-        async with httpx2.AsyncClient(base_url=f"http://{address[1]}/api/v1", trust_env=False) as http:
-            while (await http.get("/rules")).status_code != 200:  # noqa: ASYNC110 - it listens before it is ready
-                await asyncio.sleep(0.1)
-            yield http
-    finally:
-        process.terminate()
-        await process.wait()
-    await reading
-
-
 @pytest.mark.needs("prometheus")
 @pytest.mark.slow
 async def test_prometheus_gets_data_for_each_query_of_the_dashboard_and_the_alert_rules(
@@ -195,7 +156,14 @@ async def test_prometheus_gets_data_for_each_query_of_the_dashboard_and_the_aler
         queries = {query.replace(variable, value) for query in queries}
     assert not [query for query in queries if "$" in query]
     queries |= set(re.findall(r"\b(?:quorate_\w+|up\b)", re.sub(r"(?m)^ *#.*", "", ALERTS.read_text())))
-    async with prometheus(tmp_path, rest) as http:
+    files = {"ca_file": "node-ca.pem", "cert_file": "client.pem", "key_file": "client.key"}
+    job = {
+        "job_name": "quorate",
+        "scheme": "https",
+        "tls_config": {key: f"{rest.root}/viewer/{file}" for key, file in files.items()},
+        "static_configs": [{"targets": [f"127.0.0.1:{rest.port}"], "labels": {"cluster": "alpha"}}],
+    }
+    async with prometheus(tmp_path, {"rule_files": [str(ALERTS)], "scrape_configs": [job]}) as http:
         while queries:
             for query in tuple(queries):
                 answer = (await http.get("/query", params={"query": query})).json()

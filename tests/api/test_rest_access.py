@@ -14,12 +14,14 @@ from starlette.routing import Route
 from quorate.api.app import MAX_REJECTION_LOG_CHARS, MAX_SIMULTANEOUS_JOINS, build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.routes import MAX_UNPRIVILEGED_BODY_BYTES, METRICS_PATH, OPENAPI_PATH, ROUTES
+from quorate.client import open_cluster
 from quorate.control.execution import executor
 from quorate.control.execution.access import local_caller
 from quorate.model import keys
 from quorate.model.security.shared_keys import KeyRotation
 from quorate.model.security.users import Role
 from quorate.schema import api, internal_api
+from quorate.schema.api_operation import SUDO_USER_HEADER
 
 
 @pytest.fixture
@@ -165,3 +167,17 @@ async def test_token_is_refused_while_keys_are_replaced_and_issued_afterwards(
         assert refused.json()["problems"][0]["remedy"] == "try again in a few seconds"
         await rest.world.put((keys.KEY_ROTATION, KeyRotation(number=2, step="done")))
         assert (await http.post("/v1/tokens", json={})).status_code == 200
+
+
+async def test_history_names_the_person_behind_sudo_but_only_for_local_root(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with rest_server(tmp_path / "sudo") as rest:
+        for node, name in (("node1", "bob"), ("node2", "b\x1b[2Job")):
+            monkeypatch.setenv("SUDO_USER", name)
+            async with open_cluster(f"unix:{rest.root}/service.sock") as cluster:
+                await cluster.nodes.pause(node)
+        async with rest.remote("administrator") as http:
+            await http.post("/v1/nodes/node3/pause", headers={SUDO_USER_HEADER: "bob"})
+            changes = (await http.get("/v1/history")).json()["changes"]
+    assert [one["record"]["author"] for one in changes] == ["ann", ME, "bob (sudo)"]

@@ -25,7 +25,7 @@ CLUSTER = ClusterSpec(name="alpha", id="c1")
 
 
 def run(root: Path, *words: str, status: int = 0) -> str:
-    result = CliRunner().invoke(main, ["cluster", "show-snapshot", *words], env={"QUORATE_ROOT": str(root)})
+    result = CliRunner().invoke(main, ["cluster", "backup", "--show-snapshot", *words], env={"QUORATE_ROOT": str(root)})
     assert result.exit_code == status, result.output
     return result.output
 

@@ -24,7 +24,7 @@ from quorate.model.security.users import UserCertificate
 
 OTHERWISE = {
     "cluster backup",  # only adds a line to the history
-    "cluster create", "cluster start", "node join", "node run", "node cleanup", "node state", "cluster show-snapshot",
+    "cluster create", "cluster start", "node join", "node run", "node cleanup", "node state",
     "witness join", "witness leave", "witness list", "witness serve",
     "cluster restore",  # has a preview of its own: what would be added, changed and removed
     "node fence",  # shows the forecast for the loss of the node

@@ -91,7 +91,7 @@ QUERIES: Final = {
 
 ELSEWHERE: Final = {
     *("cluster backup", "cluster restore", "cluster upgrade", "cluster support-bundle", "config export", "diff"),
-    *("events", "history diff", "history show", "token create", "user certificate", "validate", "replica list"),
+    *("events", "history show", "token create", "user certificate", "validate", "replica list"),
     *("postgresql backup", "resource control"),
 }
 """Commands that need files or a special cluster. They have tests of their own."""

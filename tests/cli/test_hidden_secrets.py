@@ -69,7 +69,7 @@ def test_value_of_a_secret_is_never_shown_logged_or_recorded(
     change = json.loads(line.run("history", "list", "--json"))["changes"][0]["id"]
     for words in (
         "resource show site", "resource list", "group show web", "status", "explain group web", "config show",
-        "explain resource site", "fence list", "fence list pdu", f"history show {change}", "history diff 1",
+        "explain resource site", "fence list", "fence list pdu", f"history show {change}", "diff --history 1",
     ):  # fmt: skip
         assert line.run(*words.split(), "--json")
     assert "secret_environment  (set)" in line.run("resource", "show", "site")

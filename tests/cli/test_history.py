@@ -60,11 +60,11 @@ def test_history_commands_show_compare_and_revert_a_change(line: CommandLine) ->
     shown = line.run("history", "show", str(change["revision"]))
     assert "a flaky switch" in shown
     assert "quarantine_threshold  3       7" in shown
-    assert "1 object with differences" in line.run("history", "diff", str(change["revision"] - 1))
-    assert "no differences" in line.run("history", "diff", change["id"])
+    assert "1 object with differences" in line.run("diff", "--history", str(change["revision"] - 1))
+    assert "no differences" in line.run("diff", "--history", change["id"])
     assert "revert alpha; nothing was changed" in line.run("history", "revert", change["id"], "--dry-run")
     line.run("history", "revert", change["id"], "--reason", "it was not")
-    assert "no differences" in line.run("history", "diff", str(change["revision"] - 1))
+    assert "no differences" in line.run("diff", "--history", str(change["revision"] - 1))
     assert "no change needed" in line.run("history", "revert", change["id"], "--dry-run")
     assert "no change needed" in line.run("history", "revert", change["id"])
     line.run("cluster", "set", "QuarantineThreshold=9")

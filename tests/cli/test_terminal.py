@@ -35,7 +35,7 @@ def only_text(output: str) -> bool:
 
 def test_control_characters_in_texts_of_users_are_escaped_in_the_output(line: CommandLine) -> None:
     line.run("cluster", "set", f"description={HOSTILE}")
-    for words in (("history", "list"), ("config", "show", "cluster"), ("history", "diff", "1")):
+    for words in (("history", "list"), ("config", "show", "cluster"), ("diff", "--history", "1")):
         shown = line.run(*words)
         assert only_text(shown), words
         assert HARMLESS in shown, words
@@ -73,7 +73,7 @@ def test_problems_and_views_are_shown_on_a_terminal_without_unicode(line: Comman
 def test_output_is_only_ascii_in_the_c_locale(tmp_path: Path) -> None:
     environment = {**os.environ, "QUORATE_ROOT": str(tmp_path), "LC_ALL": "C"}
     told = subprocess.run(
-        [sys.executable, "-m", "quorate", "cluster", "show-snapshot"],
+        [sys.executable, "-m", "quorate", "cluster", "backup", "--show-snapshot"],
         capture_output=True, env=environment, check=False, timeout=240,
     )  # fmt: skip
     assert (told.returncode, told.stdout) == (2, b"")

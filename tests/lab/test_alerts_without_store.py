@@ -144,7 +144,7 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
         lab = site.lab
         until(
             "the local copy has the receiver",
-            lambda: "spec/alert/ops" in quorate(lab, 3, "cluster", "show-snapshot", "--json").stdout,
+            lambda: "spec/alert/ops" in quorate(lab, 3, "cluster", "backup", "--show-snapshot", "--json").stdout,
             TIMEOUT_S,
         )
         for node in NODES:

@@ -108,11 +108,11 @@ def test_scheduled_backup_is_made_and_a_stopped_node_can_show_its_last_data(lab:
     change = json.loads(quorate_output(lab, 2, "history", "list", "--limit", "1", "--json"))["changes"][0]["id"]
     until(
         "there is a copy of what is now",
-        lambda: "kept" in quorate_output(lab, 3, "cluster", "show-snapshot"),
+        lambda: "kept" in quorate_output(lab, 3, "cluster", "backup", "--show-snapshot"),
         TIMEOUT_S,
     )
     stop(lab, 3)
-    told = quorate_output(lab, 3, "cluster", "show-snapshot")
+    told = quorate_output(lab, 3, "cluster", "backup", "--show-snapshot")
     assert "app" in told
     assert "age" in told
     quorate_output(lab, 2, "history", "revert", change)

@@ -6,8 +6,9 @@ Contexts are stored in `~/.config/quorate/profiles`, or in `$QUORATE_ROOT/etc/qu
 from __future__ import annotations
 
 import contextlib
+import json
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
@@ -17,6 +18,7 @@ from quorate.model.problems import Refused, error
 
 CONTEXT_ENV_VAR: Final = "QUORATE_PROFILE"
 CONTEXT_FILE_NAMES: Final = ("client.pem", "client.key", "node-ca.pem", "profile.json")
+SCRAPE_FILE_NAMES: Final = ("nodes.pem", "targets.json")
 
 
 class ClientContext(Value, frozen=True, kw_only=True):
@@ -61,6 +63,13 @@ def write_context_files(directory: int, context: ClientContext) -> None:
         write_file(directory, name, content)
 
 
+def write_scrape_files(directory: int, cluster: str, certificates: Mapping[str, str]) -> None:
+    """Write the `ca_file` and the `file_sd_configs` file for Prometheus. `certificates` has one entry per target."""
+    targets = json.dumps([{"targets": list(certificates), "labels": {"cluster": cluster}}], indent=2)
+    for name, content in zip(SCRAPE_FILE_NAMES, ("".join(certificates.values()), f"{targets}\n"), strict=True):
+        write_file(directory, name, content.encode())
+
+
 @contextlib.contextmanager
 def create_context_directory(directory: Path) -> Iterator[int]:
     """Create a directory for a client context, and yield its descriptor. Remove the directory on an error.
@@ -78,7 +87,7 @@ def create_context_directory(directory: Path) -> Iterator[int]:
         try:
             yield opened
         except BaseException:
-            for name in CONTEXT_FILE_NAMES:
+            for name in (*CONTEXT_FILE_NAMES, *SCRAPE_FILE_NAMES):
                 with contextlib.suppress(OSError):
                     os.unlink(name, dir_fd=opened)
             with contextlib.suppress(OSError):

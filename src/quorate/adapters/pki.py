@@ -155,6 +155,15 @@ def issue_node_certificate(
     return _sign_leaf(ca, public, subject, _for_days(NODE_CERT_VALIDITY_DAYS), usage, alternatives)
 
 
+def create_self_signed_certificate(key: bytes, common_name: str, host_names: Iterable[str]) -> bytes:
+    """Create a server certificate for `host_names` that never expires. It is no CA, so it vouches for nothing else."""
+    private = _load_key(key)
+    issuer = _self_sign(private, common_name, UNLIMITED_CERT_VALIDITY)
+    subject, usage = x509.load_pem_x509_certificate(issuer.certificate).subject, [ExtendedKeyUsageOID.SERVER_AUTH]
+    alternatives = x509.SubjectAlternativeName([_general_name(host_name) for host_name in host_names])
+    return _sign_leaf(issuer, private.public_key(), subject, UNLIMITED_CERT_VALIDITY, usage, alternatives)
+
+
 def issue_cluster_certificate(ca: CertificateAndKey, key: bytes, host_names: Iterable[str]) -> bytes:
     """Issue the server certificate for the cluster's virtual IP, valid for `host_names`.
 

@@ -9,7 +9,7 @@ import traceback
 from collections.abc import AsyncIterator, Callable, Coroutine
 from http import HTTPStatus
 from typing import Any, Final
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
@@ -34,8 +34,9 @@ from quorate.api.sign_in import SessionManager
 from quorate.api.stream import stream_changes, stream_events
 from quorate.api.text_views import check_text_list_size, render_text, requested_text_width
 from quorate.api.worker_jobs import RawRequest, build_dry_run_response, encode_openapi_document, handle_read_request
+from quorate.control.cluster.scrapers import record_scrape
 from quorate.control.events.stream import EventContext
-from quorate.control.execution.access import ANONYMOUS_CALLER, Caller, require_role
+from quorate.control.execution.access import ANONYMOUS_CALLER, Caller, behind_sudo, require_role
 from quorate.control.execution.caller_context import restrict_context
 from quorate.control.execution.executor import ChangeOutcomeUnknown, DryRunFinished, TemporarilyRefused
 from quorate.control.execution.lookup import find_node, find_or_refuse
@@ -62,7 +63,7 @@ from quorate.runtime.routes import Route as StarletteRoute
 from quorate.runtime.threads import in_thread
 from quorate.schema import api, internal_api
 from quorate.schema.api import CONTROL_RESOURCE
-from quorate.schema.api_operation import ApiOperation, ApiRequest, NoInput
+from quorate.schema.api_operation import SUDO_USER_HEADER, ApiOperation, ApiRequest, NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.problems import ProblemDocument
 from quorate.schema.properties import PropertyList
@@ -86,6 +87,9 @@ MAX_URL_BYTES: Final = 16 << 10
 """Maximum size of path plus query. The longest reason takes 12,000 bytes when percent-encoded."""
 
 MAX_REJECTION_LOG_CHARS: Final = 400
+
+SCRAPE_HEADER: Final = "x-prometheus-scrape-timeout-seconds"
+"""Prometheus and compatible agents send this header. A person who looks at the metrics once does not."""
 
 _NO_STORE: Final = {"cache-control": "no-store"}
 
@@ -348,6 +352,8 @@ def _events_endpoint(context: EventContext) -> Endpoint:
 def _metrics_endpoint(context: EventContext) -> Endpoint:
     async def endpoint(request: Request) -> Response:
         check_query(request.query_params, ())
+        if SCRAPE_HEADER in request.headers:
+            await record_scrape(context, authenticated_caller(request).key, request.scope["server"][1])
         return Response(await render_metrics(context), headers={"content-type": METRICS_CONTENT_TYPE, **_NO_STORE})
 
     return endpoint
@@ -422,6 +428,8 @@ class _EndpointWrapper:
                 request.scope["state"]["caller"] = forwarded
                 if pattern not in _FORWARDED_PATHS:
                     raise Refused([error("not_forwardable")])  # noqa: TRY301 - it is answered like all refusals
+            elif sudo_user := unquote(request.headers.get(SUDO_USER_HEADER, "")):
+                request.scope["state"]["caller"] = behind_sudo(authenticated_caller(request), sudo_user)
             share = request.state.share = until_sent.enter_context(self._limits.admit(authenticated_caller(request)))
             if pattern == api.CREATE_SIGN_IN_LINK.path:
                 sign_ins.count_link(authenticated_caller(request))

@@ -35,6 +35,7 @@ from quorate.api.handlers import (
 )
 from quorate.api.handlers.batch_handlers import batch_handler
 from quorate.api.inputs import parse_flag_parameter
+from quorate.control.backup.rebuild import confirm_old_cluster_off
 from quorate.control.cluster import (
     alert_receivers,
     certificate,
@@ -199,6 +200,7 @@ _SINGLE_ROUTES: Final = (
     _route(api.REPLACE_KEYS, command_handler(rotate_keys.start_key_rotation, rotate_keys.until_keys_replaced)),
     _route(api.TAKE_BACKUP, backup_handlers.take_backup, max_body_bytes=MAX_RESTORE_BODY_BYTES),
     _route(api.RESTORE_BACKUP, backup_handlers.restore_backup, max_body_bytes=MAX_RESTORE_BODY_BYTES),
+    _route(api.CONFIRM_OLD_CLUSTER_OFF, command_handler(confirm_old_cluster_off)),
     _route(api.EXPORT_CONFIGURATION, configuration_handlers.export_configuration_file, in_worker=True),
     _route(
         api.APPLY_CONFIGURATION,
@@ -252,12 +254,14 @@ _SINGLE_ROUTES: Final = (
         ),
     ),
     _route(api.EVICT_NODE, node_handlers.evict_node),
+    _route(api.REPLACE_NODE, node_handlers.replace_node),
     _route(api.LIST_FENCE_DEVICES, query_handler(fence_devices.list_devices)),
     _route(api.CREATE_FENCE_DEVICE, cluster_handlers.create_fence_device),
     _route(api.SHOW_FENCE_DEVICE, query_handler(fence_devices.show_device)),
     _route(api.CHANGE_FENCE_DEVICE, command_handler(fence_devices.change_device)),
     _route(api.DELETE_FENCE_DEVICE, command_handler(fence_devices.delete_device)),
     _route(api.TEST_FENCE_DEVICE, async_query_handler(fence_devices.run_device_test)),
+    _route(api.ACCEPT_FENCE_DEVICE, cluster_handlers.accept_fence_device),
     _route(api.DESCRIBE_MACHINE, support_handlers.describe_machine),
     _route(api.READ_NODE_LOG, support_handlers.read_log),
     _route(internal_api.READ_NODE_RESOURCE_LOG, support_handlers.read_resource_log),

@@ -11,17 +11,24 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from quorate.adapters.contexts import CONTEXT_ENV_VAR
+from quorate.cli.remote_hosts import SshSettings, host_name_of
 from quorate.core.validation.proposal import ClusterProposal
 from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.problems import Problem, error
 from quorate.model.text.error_lines import error_lines
-from quorate.runtime.child_programs import ProgramResult
+from quorate.runtime.child_programs import ChildProgram, ProgramResult
+from quorate.runtime.process_setup import full_environment
 from quorate.schema.objects import ClusterStatus
 
 NODE_READY_TIMEOUT_S: Final = 120.0
 """Timeout for a node to start and become a voter."""
 NODE_READY_POLL_INTERVAL_S: Final = 0.5
 START_NODE_COMMAND: Final = ("systemctl", "enable", "--now", "quorate")
+REMOTE_COMMAND_TIMEOUT_S: Final = 300.0
+"""Timeout for one command on a machine. A join may have to wait for the cooldown after an eviction."""
+
+RunOnMachine = Callable[[str, Sequence[str], bytes], ProgramResult]
+"""Runs a command on the named machine, with these bytes as its standard input."""
 
 
 class SetupStepFailed(Exception):
@@ -41,7 +48,7 @@ class ClusterSetup(LocalValue):
     """Additional `cluster create` options for the first node."""
     node_options: Sequence[str]
     """Options that every node gets, such as its ports."""
-    run: Callable[[str, Sequence[str], bytes], ProgramResult]
+    run: RunOnMachine
     say: Callable[[str], None]
     timeout_s: float = NODE_READY_TIMEOUT_S
     secret: bytes = b""
@@ -82,10 +89,7 @@ class ClusterSetup(LocalValue):
         return status
 
     def _run_checked(self, machine: str, words: Sequence[str], given: bytes = b"") -> bytes:
-        ended = self.run(machine, words, given)
-        if ended.status != 0:
-            raise self._failure(machine, words, _error_text(ended))
-        return ended.output
+        return run_checked(self.run, machine, words, given)
 
     def _wait(self, what: str, holds: Callable[[ClusterStatus], bool]) -> ClusterStatus:
         machine, words = self.proposal.nodes[0].machine, ("quorate", "status", "--json")
@@ -101,14 +105,39 @@ class ClusterSetup(LocalValue):
             except CorruptData:
                 why = _error_text(ended)
             if time.monotonic() >= end_s:
-                raise self._failure(machine, words, f"waited {self.timeout_s:.0f} s for {what}. {why}".strip())
+                raise _failure(machine, words, f"waited {self.timeout_s:.0f} s for {what}. {why}".strip())
             time.sleep(NODE_READY_POLL_INTERVAL_S)
 
-    def _failure(self, machine: str, words: Sequence[str], why: str) -> SetupStepFailed:
-        command = " ".join(words[:3])
-        return SetupStepFailed(
-            error("setup_step_failed", where=f"node.{machine}", machine=machine, command=command, problem=why)
-        )
+
+def ssh_runner(ssh: SshSettings, hosts: Sequence[str]) -> RunOnMachine:
+    """Return a function that runs a command on one of `hosts`, which it finds by the host name."""
+    logins = {host_name_of(host): host for host in hosts}
+
+    def run(machine: str, words: Sequence[str], given: bytes) -> ProgramResult:
+        try:
+            command, environment = ssh.command_for(logins[machine], words), full_environment()
+            return ChildProgram(
+                command, timeout_s=REMOTE_COMMAND_TIMEOUT_S, input=given, environment=environment
+            ).run_blocking()
+        except OSError as problem:
+            return ProgramResult(None, b"", b"", str(problem))
+
+    return run
+
+
+def run_checked(run: RunOnMachine, machine: str, words: Sequence[str], given: bytes = b"") -> bytes:
+    """Run a command on a machine, and return its output. Raise SetupStepFailed if it fails."""
+    ended = run(machine, words, given)
+    if ended.status != 0:
+        raise _failure(machine, words, _error_text(ended))
+    return ended.output
+
+
+def _failure(machine: str, words: Sequence[str], why: str) -> SetupStepFailed:
+    command = " ".join(words[:3])
+    return SetupStepFailed(
+        error("setup_step_failed", where=f"node.{machine}", machine=machine, command=command, problem=why)
+    )
 
 
 def _options(option: str, networks: Mapping[str, str]) -> list[str]:

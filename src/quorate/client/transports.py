@@ -7,10 +7,12 @@ coroutines, but they block instead of suspending.
 from __future__ import annotations
 
 import contextlib
+import os
 import socket
 import time
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from typing import Any, Final, Protocol
+from urllib.parse import quote
 
 from quorate.client.endpoints import Endpoint
 from quorate.client.errors import UNKNOWN_SERVER_KEY_MESSAGE
@@ -18,6 +20,7 @@ from quorate.client.responses import Response, raise_for_status
 from quorate.model.base import LocalValue
 from quorate.runtime.direct_http import DirectHttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse
+from quorate.schema.api_operation import SUDO_USER_HEADER
 
 CONNECT_TIMEOUT_S: Final = 3.0
 TRANSFER_TIMEOUT_S: Final = 600.0
@@ -50,6 +53,7 @@ class Request(LocalValue, kw_only=True):
 
     def to(self, url: str) -> HttpRequest:
         """Build the `HttpRequest` for the node at `url`, with all timeouts and size limits."""
+        sudo_user = os.environ.get("SUDO_USER", "")
         return HttpRequest(
             self.method,
             url.rstrip("/") + self.path,
@@ -58,7 +62,7 @@ class Request(LocalValue, kw_only=True):
             read_timeout_s=self.timeout_s,
             max_bytes=MAX_RESPONSE_BYTES,
             query=self.query,
-            headers=self.headers,
+            headers={**self.headers, SUDO_USER_HEADER: quote(os.fsencode(sudo_user))} if sudo_user else self.headers,
             body=self.content,
         )
 

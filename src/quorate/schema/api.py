@@ -47,7 +47,14 @@ from quorate.schema.groups import AdoptionRequest, MaintenanceRequest, MoveReque
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList, IncidentView, NewIncidentNote
 from quorate.schema.networks import HeartbeatPathMatrix
-from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest, RebuildMemberRequest, ResumeRequest
+from quorate.schema.nodes import (
+    ConfirmPowerOffRequest,
+    DrainRequest,
+    EvictRequest,
+    RebuildMemberRequest,
+    ReplaceRequest,
+    ResumeRequest,
+)
 from quorate.schema.objects import (
     ClusterStatus,
     GroupList,
@@ -119,6 +126,7 @@ TAKE_BACKUP: Final = post("/v1/cluster/backup", Role.ADMINISTRATOR, BackupReques
 RESTORE_BACKUP: Final = post(
     "/v1/cluster/restore", Role.ADMINISTRATOR, RestoreRequest, RestoreResult, "reason", timeout_s=RESTORE_TIMEOUT_S
 )
+CONFIRM_OLD_CLUSTER_OFF: Final = change("POST", "/v1/cluster/confirm-off", Role.ADMINISTRATOR, NoInput)
 STOP_CLUSTER: Final = change("POST", "/v1/cluster/stop", Role.ADMINISTRATOR, NoInput)
 DESTROY_CLUSTER: Final = change("POST", "/v1/cluster/destroy", Role.ADMINISTRATOR, DestroyRequest)
 VALIDATE_CLUSTER: Final = read("/v1/validation", ValidationReport)
@@ -159,6 +167,7 @@ FENCE_NODE: Final = change("POST", "/v1/nodes/{name}/fence", Role.ADMINISTRATOR,
 RENAME_NODE: Final = change("POST", "/v1/nodes/{name}/rename", Role.ADMINISTRATOR, RenameRequest)
 REBUILD_MEMBER: Final = change("POST", "/v1/nodes/{name}/rebuild-member", Role.ADMINISTRATOR, RebuildMemberRequest)
 EVICT_NODE: Final = change("POST", "/v1/nodes/{name}/evict", Role.ADMINISTRATOR, EvictRequest)
+REPLACE_NODE: Final = change("POST", "/v1/nodes/{name}/replace", Role.ADMINISTRATOR, ReplaceRequest)
 DESCRIBE_MACHINE: Final = read(
     "/v1/nodes/{name}/machine", MachineDescription, role=Role.ADMINISTRATOR, runs_on_named_node=True
 )
@@ -271,6 +280,7 @@ SHOW_FENCE_DEVICE: Final = read("/v1/fence/{name}", FenceDeviceView)
 CHANGE_FENCE_DEVICE: Final = change("PATCH", "/v1/fence/{name}", Role.ADMINISTRATOR, FenceDeviceChange)
 DELETE_FENCE_DEVICE: Final = change("DELETE", "/v1/fence/{name}", Role.ADMINISTRATOR, NoInput)
 TEST_FENCE_DEVICE: Final = read("/v1/fence/{name}/test", FenceTestResult, role=Role.OPERATOR)
+ACCEPT_FENCE_DEVICE: Final = post("/v1/fence/{name}/test", Role.OPERATOR, NoInput, FenceTestResult)
 
 # Monitoring
 LIST_ALERTS: Final = read("/v1/alerts", AlertList)

@@ -17,6 +17,9 @@ Method = Literal["GET", "POST", "PUT", "PATCH", "DELETE"]
 RESPONSE_TIMEOUT_S: Final = 20.0
 """How long a client waits for a response, in seconds. If it has the cluster wait for a change, that time is added."""
 
+SUDO_USER_HEADER: Final = "x-quorate-sudo-user"
+"""The URL-quoted name of the person behind `sudo`. It counts only for root on the node's Unix socket."""
+
 WRITE_QUERY_PARAMETERS: Final = ("reason", "wait_s", "preview", "if_preview", "change_id", "follow")
 """The query parameters of every operation that changes something.
 

@@ -114,3 +114,5 @@ class FenceTestResult(Value, frozen=True, kw_only=True):
     """True if all `status` checks succeeded. `monitor` does not count, because some agents fail it if a plug is off."""
     checks: tuple[FenceCheck, ...]
     """The calls of the agent, in their order."""
+    accepted_for: tuple[str, ...] = ()
+    """The nodes with a new machine for which the device counts from now on, because of this test."""

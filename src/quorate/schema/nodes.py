@@ -43,3 +43,10 @@ class EvictRequest(Value, frozen=True, kw_only=True):
 
     force: bool = False
     """If true, groups that no other node can take go offline. If false, such groups block the eviction."""
+
+
+class ReplaceRequest(Value, frozen=True, kw_only=True):
+    """The request to evict a node that is off, and to keep its name and settings for a new machine."""
+
+    confirms_off: bool = False
+    """True if the caller has made sure that the old machine is off. Not needed if it was fenced or confirmed off."""

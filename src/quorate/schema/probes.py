@@ -91,6 +91,8 @@ class JoinValidationRequest(Value, frozen=True, kw_only=True):
     """The machines and ports that the nodes of the cluster should probe."""
     machines: dict[str, EnrolmentRequest]
     """The request with which each machine would join. No token is needed."""
+    replaces: bool = False
+    """True if each machine will replace the node that has the name in its request."""
 
 
 class JoinValidationResponse(Value, frozen=True, kw_only=True):

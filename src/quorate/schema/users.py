@@ -29,6 +29,15 @@ class CertificateRenewalRequest(Value, frozen=True, kw_only=True):
     """The certificate signing request, in PEM format."""
 
 
+class ScrapeTarget(Value, frozen=True, kw_only=True):
+    """Where Prometheus scrapes one node, and how it verifies the node."""
+
+    address: str
+    """The node's first IP address and its metrics port, such as `10.77.1.1:7405`."""
+    certificate: str
+    """The node's self-signed certificate, in PEM format."""
+
+
 class IssuedCertificate(Value, frozen=True, kw_only=True):
     """A new client certificate, with the CA and the endpoints of the cluster. Certificates are in PEM format."""
 
@@ -44,6 +53,8 @@ class IssuedCertificate(Value, frozen=True, kw_only=True):
     """The URLs of the API. The cluster's virtual IP comes first, if it has one."""
     expires_at: Timestamp
     """When the certificate expires."""
+    scrape_targets: tuple[ScrapeTarget, ...] = ()
+    """The nodes that have a metrics port."""
 
 
 class UserView(Value, frozen=True, kw_only=True):

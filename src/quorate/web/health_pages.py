@@ -80,7 +80,7 @@ class HealthPages:
         device = (await read_form(request)).get("device", "")
 
         async def run_test() -> tuple[Problem, ...]:
-            found = await self._daemon.read(session, api.TEST_FENCE_DEVICE(device))
+            found = await self._daemon.read(session, api.ACCEPT_FENCE_DEVICE(device))
             failed = (f"{one.node}: {one.found}".removeprefix(": ") for one in found.checks if not one.succeeded)
             problem = error("device_test_failed", node=found.answered_by, device=device, why="; ".join(failed))
             return () if found.succeeded else (problem,)

@@ -8,19 +8,24 @@ from quorate.control.cluster import certificate, fence_devices, users
 from quorate.control.cluster import properties as cluster
 from quorate.control.cluster import quorum as quorum_setting
 from quorate.control.cluster import stop_and_destroy as cluster_stop
+from quorate.control.cluster.fence_devices import record_device_test, run_device_test
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.context import Context
+from quorate.control.execution.executor import execute
+from quorate.control.execution.lookup import find_object
 from quorate.control.execution.read_context import cache_freshness, freeze_context
 from quorate.control.groups import checkpoints, dependency_changes
 from quorate.control.queries import availability, incidents, properties, quorum
 from quorate.control.queries.stale_data import stale_data_problem
 from quorate.control.rules.quorum import witness_address_problems
+from quorate.core.fencing.targets import untested_devices
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.common_properties import find_common_property
 from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY, CLUSTER_PROPERTIES
+from quorate.model.kinds import FENCE_DEVICE
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
 from quorate.model.security.users import Role
@@ -31,7 +36,7 @@ from quorate.schema.availability import AvailabilityList
 from quorate.schema.changes import ChangeResponse, PropertyChange
 from quorate.schema.cluster import CustomCertificate, DestroyRequest
 from quorate.schema.dependencies import DependencyResponse
-from quorate.schema.fencing import NewFenceDevice
+from quorate.schema.fencing import FenceTestResult, NewFenceDevice
 from quorate.schema.incidents import IncidentList
 from quorate.schema.properties import PropertyList
 from quorate.schema.quorum import QuorumRequest, QuorumWhatIfResponse
@@ -165,4 +170,15 @@ async def create_fence_device(call: ApiCall[NewFenceDevice]) -> ChangeResponse:
     installed = call.context.agents.has(str(call.body.properties.get("agent")))
     return await call.run_change(
         lambda view, change_context: fence_devices.create_device(view, call.body, installed, change_context)
+    )
+
+
+async def accept_fence_device(call: ApiCall[NoInput]) -> FenceTestResult:
+    """Test a fence device, and let it count for the nodes with a new machine if the test succeeds."""
+    device = find_object(call.context.view, FENCE_DEVICE, call.name)
+    result = await run_device_test(call.context, call.name)
+    if not any(device in untested_devices(call.context.view, node) for node in call.context.view.nodes):
+        return result  # a test must work without quorum
+    return await execute(
+        call.context, lambda view, at: record_device_test(view, device, result, at), call.change_context()
     )

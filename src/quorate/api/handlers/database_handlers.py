@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from quorate.api.call import ApiCall
+from quorate.control.backup.rebuild import refuse_during_rebuild
 from quorate.control.groups.adoption import data_id_and_generation, database_resource_of
 from quorate.core.group_run.unmanaged import unmanaged_server_errors
 from quorate.core.view.reasons import node_name
@@ -27,6 +28,8 @@ async def start_or_poll_database_job(call: ApiCall[DatabaseJobRequest]) -> Datab
     """
     context, request = call.context, call.body
     spec = database_resource_of(context.view, request.group)
+    if request.will_adopt or request.action in {"backup", "archive", "take"}:
+        refuse_during_rebuild(context.view)
     if request.will_adopt and (
         servers := unmanaged_server_errors(context.view, spec.id)
     ):  # their commits are not archived

@@ -9,6 +9,7 @@ from quorate.api.handlers.readiness_handlers import check_targets
 from quorate.control.cluster import rotate_keys as replacing_keys
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeResult
+from quorate.control.execution.context import Context
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.control.execution.lookup import find_node, find_or_refuse
 from quorate.control.groups.readiness import groups_to_drain
@@ -17,6 +18,7 @@ from quorate.control.nodes import evict as evicting
 from quorate.control.nodes import fence_node as fencing
 from quorate.control.nodes import pause_drain_stop
 from quorate.control.nodes import pause_drain_stop as nodes
+from quorate.control.nodes import replace as replacing
 from quorate.control.queries import paths as path_views
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -28,7 +30,7 @@ from quorate.schema.api_operation import NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.cluster import KeysResponse
 from quorate.schema.networks import HeartbeatPathMatrix, NodeHeartbeatPaths
-from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest
+from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest, ReplaceRequest
 
 
 async def get_shared_keys(call: ApiCall[NoInput]) -> KeysResponse:
@@ -71,8 +73,7 @@ async def restart_node(call: ApiCall[NoInput]) -> ChangeResponse:
 
 async def confirm_powered_off(call: ApiCall[ConfirmPowerOffRequest]) -> ChangeResponse:
     """Confirm that an unreachable node is powered off. Other nodes take over its groups immediately."""
-    report = call.context.report()
-    heard = frozenset(h.peer.node for h in report.heard if not h.silent) if report is not None else frozenset()
+    heard = _heard_nodes(call.context)
     return await call.run_change(
         lambda view, change_context: confirming.confirm_node_off(view, call.name, call.body, heard, change_context),
         lambda view, done: wait.until_node_stopped(target_node_number(view, done)),
@@ -103,6 +104,32 @@ async def evict_node(call: ApiCall[EvictRequest]) -> ChangeResponse:
         lambda view, change_context: evicting.evict_node(view, call.name, call.body, change_context),
         None if call.name.casefold() in {own.casefold(), str(call.context.node)} else _until_evicted,
     )
+
+
+async def replace_node(call: ApiCall[ReplaceRequest]) -> ChangeResponse:
+    """Evict a node that is off, and keep its name and settings for the machine that next joins under this name."""
+    heard = _heard_nodes(call.context)
+    return await call.run_change(
+        lambda view, change_context: replacing.replace_node(view, call.name, call.body, heard, change_context),
+        _until_place_is_free,
+    )
+
+
+def _heard_nodes(context: Context) -> frozenset[int]:
+    report = context.report()
+    return frozenset(one.peer.node for one in report.heard if not one.silent) if report is not None else frozenset()
+
+
+def _until_place_is_free(view: ClusterView, done: ChangeResult) -> wait.WaitCondition:
+    """Return the condition that the node is evicted, and that no node accepts its keys any more."""
+    node = target_node_number(view, done)
+    evicted = wait.until_node_evicted(node)
+
+    def check(view: ClusterView) -> wait.WaitOutcome:
+        is_free = node not in view.nodes or view.nodes[node].record.awaits_machine
+        return replacing_keys.key_rotation_outcome(view) if is_free else evicted(view)
+
+    return check
 
 
 def _until_evicted(view: ClusterView, done: ChangeResult) -> wait.WaitCondition:

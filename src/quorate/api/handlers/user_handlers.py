@@ -106,4 +106,5 @@ def _sign_certificate(context: Context, record: UserCertificate, request: str) -
         servers=users.server_key_hashes(view),
         endpoints=users.api_endpoint_urls(view),
         expires_at=format_rfc3339(record.expires_s),
+        scrape_targets=users.scrape_targets(view, record),
     )

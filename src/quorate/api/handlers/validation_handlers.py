@@ -61,7 +61,7 @@ async def validate_joining_machines(call: ApiCall[JoinValidationRequest]) -> Joi
     Nothing is changed. `quorate validate --join` also tests the direction from the machines to the nodes.
     """
     context, plan = call.context, call.body.plan
-    refusals = join_problems_by_machine(context, call.body.machines)
+    refusals = join_problems_by_machine(context, call.body.machines, replaces=call.body.replaces)
     sent: dict[str, MachineProbeResults] = {}
 
     async def query(node: NodeSpec) -> None:

@@ -27,6 +27,7 @@ from quorate.api.listeners.unauthenticated import UnauthenticatedConnections, se
 from quorate.control.events.stream import EventContext
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
+from quorate.model.security.users import Role
 from quorate.runtime.tasks import start_supervised, start_task
 
 LISTEN_BACKLOG: Final = 128
@@ -64,6 +65,7 @@ class ApiServer:
         self._cluster_servers: dict[tuple[str, int], asyncio.Server] = {}
         """The listeners on the cluster's virtual IPs, which use the certificate that all nodes share."""
         self._cluster_tls: ssl.SSLContext | None = None
+        self._self_signed_tls: ssl.SSLContext | None = None
 
     async def start(
         self,
@@ -111,9 +113,13 @@ class ApiServer:
         """Load this node's renewed certificate, and use it for all new connections."""
         if self._tls is not None and self._paths is not None:
             self._tls.load_cert_chain(self._paths.certificate, self._paths.key)
-            for context in filter(None, (self._tls, self._cluster_tls)):
+            for context in filter(None, (self._tls, self._cluster_tls, self._self_signed_tls)):
                 context.load_verify_locations(self._paths.user_ca)
                 context.load_verify_locations(self._paths.node_ca)
+        # A scrape over an old connection would be taken as proof that the client trusts the new CA.
+        for connection in tuple(self._remote_state.connections):
+            if isinstance(connection, AuthenticatingProtocol) and connection.caller.role is Role.VIEWER:
+                connection.shutdown()
 
     async def listen_for_cluster(self, endpoints: Iterable[tuple[str, int]], certificate: Path, key: Path) -> None:
         """Listen on the cluster's virtual IPs, with the certificate that all nodes share. May raise OSError.
@@ -182,35 +188,34 @@ class ApiServer:
         self._unauthenticated = UnauthenticatedConnections(self._node_addresses)
         return await self.listen(tcp)
 
-    async def listen(self, endpoints: Iterable[tuple[str, int]]) -> list[Problem]:
-        """Listen on additional addresses. Return a problem for each that fails, and retry it in the background."""
-        config, unauthenticated, missing = self._config, self._unauthenticated, dict[tuple[str, int], Problem]()
-        if config is None or unauthenticated is None:
+    async def listen(self, endpoints: Iterable[tuple[str, int]], self_signed: Path | None = None) -> list[Problem]:
+        """Listen on additional addresses. Return a problem for each that fails, and retry it in the background.
+
+        With `self_signed`, these listeners present that certificate instead of the one that the CA has signed.
+        """
+        config, unauthenticated, tls = self._config, self._unauthenticated, self._tls
+        if config is None or unauthenticated is None or self._paths is None:
             return []  # this server has no TLS
-        for endpoint in dict.fromkeys(endpoints):
-            if problem := await self._open_listener(endpoint, config, unauthenticated):
-                missing[endpoint] = problem
-        if missing:
-            retry = self._retry_listeners(list(missing), config, unauthenticated)
-            self._retry_tasks.append(start_task(retry, "taken ports"))
-        return list(missing.values())
+        if self_signed is not None:
+            tls = self._self_signed_tls = server_tls_context(replace(self._paths, certificate=self_signed))
 
-    async def _retry_listeners(
-        self, missing: list[tuple[str, int]], config: Config, unauthenticated: UnauthenticatedConnections
-    ) -> None:
-        while missing:
-            await asyncio.sleep(LISTEN_RETRY_INTERVAL_S)
-            missing = [endpoint for endpoint in missing if await self._open_listener(endpoint, config, unauthenticated)]
+        async def open_listener(endpoint: tuple[str, int]) -> Problem | None:
+            try:
+                listener = tcp_listener(*endpoint, unauthenticated, freebind=True)
+            except OSError as problem:
+                return _cannot_listen(f"{endpoint[0]}:{endpoint[1]}", problem)
+            self._servers.append(await self._serve(listener, tls, config, unauthenticated))
+            return None
 
-    async def _open_listener(
-        self, endpoint: tuple[str, int], config: Config, unauthenticated: UnauthenticatedConnections
-    ) -> Problem | None:
-        try:
-            listener = tcp_listener(*endpoint, unauthenticated, freebind=True)
-        except OSError as problem:
-            return _cannot_listen(f"{endpoint[0]}:{endpoint[1]}", problem)
-        self._servers.append(await self._serve(listener, self._tls, config, unauthenticated))
-        return None
+        async def retry(missing: list[tuple[str, int]]) -> None:
+            while missing:
+                await asyncio.sleep(LISTEN_RETRY_INTERVAL_S)
+                missing = [endpoint for endpoint in missing if await open_listener(endpoint)]
+
+        failed = {one: problem for one in dict.fromkeys(endpoints) if (problem := await open_listener(one))}
+        if failed:
+            self._retry_tasks.append(start_task(retry(list(failed)), "taken ports"))
+        return list(failed.values())
 
     async def _serve(
         self,

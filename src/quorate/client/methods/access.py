@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Unpack
 
-from quorate.adapters.contexts import ClientContext, create_context_directory, write_context_files
+from quorate.adapters.contexts import ClientContext, create_context_directory, write_context_files, write_scrape_files
 from quorate.client.changes import Options, Pending, Subject
 from quorate.client.modes import M, method
 from quorate.model.security.users import DEFAULT_VALIDITY_DAYS, RoleName
@@ -34,6 +34,7 @@ class Users(Subject[M]):
         """Issue a client certificate that is valid for `days` days, and write a context into the new `directory`.
 
         The context has the private key, which is never sent. Anyone who has the directory can act as this user.
+        For Prometheus, the directory also gets `nodes.pem` and `targets.json`.
         """
         from quorate.adapters import pki  # slow to import
 
@@ -52,6 +53,7 @@ class Users(Subject[M]):
                 servers=issued.servers,
             )
             write_context_files(opened, context)
+            write_scrape_files(opened, issued.cluster, {one.address: one.certificate for one in issued.scrape_targets})
         return issued
 
     @method

@@ -104,9 +104,12 @@ class FenceDevices(Subject[M]):
         return await self._change(api.CHANGE_FENCE_DEVICE(name, body=change), options)
 
     @method
-    async def test(self, name: str) -> FenceTestResult:
-        """Test a fence device without powering anything off. A failure does not raise: check `succeeded`."""
-        return await self._connection.send(api.TEST_FENCE_DEVICE(name))
+    async def test(self, name: str, *, accept: bool = True) -> FenceTestResult:
+        """Test a fence device without powering anything off. A failure does not raise: check `succeeded`.
+
+        With `accept`, a device that passes counts again for the nodes that have got a new machine.
+        """
+        return await self._connection.send(api.ACCEPT_FENCE_DEVICE(name) if accept else api.TEST_FENCE_DEVICE(name))
 
     @method
     async def delete(self, name: str, **options: Unpack[Options]) -> Pending[M]:

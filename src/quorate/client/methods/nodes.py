@@ -13,7 +13,14 @@ from quorate.schema.checks import CheckView, NewCheck
 from quorate.schema.explanations import NodeExplanation
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, FaultDomainView, NewFaultDomain
 from quorate.schema.groups import MaintenanceRequest
-from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest, RebuildMemberRequest, ResumeRequest
+from quorate.schema.nodes import (
+    ConfirmPowerOffRequest,
+    DrainRequest,
+    EvictRequest,
+    RebuildMemberRequest,
+    ReplaceRequest,
+    ResumeRequest,
+)
 from quorate.schema.objects import NodeView
 
 
@@ -139,6 +146,14 @@ class Nodes(Subject[M]):
         go offline instead.
         """
         return await self._change(api.EVICT_NODE(name, body=EvictRequest(force=force)), options)
+
+    @method
+    async def replace(self, name: str, *, confirm_off: bool = False, **options: Unpack[Options]) -> Pending[M]:
+        """Evict a node that is off, and keep its name and settings for the machine that next joins under this name.
+
+        Raise Refused if the node runs. Unless it was fenced or confirmed off, `confirm_off` must say that it is off.
+        """
+        return await self._change(api.REPLACE_NODE(name, body=ReplaceRequest(confirms_off=confirm_off)), options)
 
 
 class Checks(Subject[M]):

@@ -116,6 +116,14 @@ class WholeCluster(Subject[M]):
         return await self._change(api.RESUME_FAILOVER(), options)
 
     @method
+    async def confirm_old_cluster_off(self, **options: Unpack[Options]) -> Pending[M]:
+        """Confirm that the original of a rebuilt cluster is off, so that groups, alerts and backups can start.
+
+        If an old machine still runs, groups run twice (split brain).
+        """
+        return await self._change(api.CONFIRM_OLD_CLUSTER_OFF(), options)
+
+    @method
     async def operations(self) -> tuple[Operation, ...]:
         """Return the operations in progress, such as moves and drains, oldest first."""
         return (await self._connection.send(api.LIST_OPERATIONS())).operations

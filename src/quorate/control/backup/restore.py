@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 from typing import Final, Literal
 
+from quorate.control.backup.rebuild import begin_rebuild, hold_for, not_new_problems
 from quorate.control.backup.restore_checks import BackupTypes, step_problems
 from quorate.control.backup.restore_contents import BackupContents, read_contents
 from quorate.control.backup.restore_mapping import correct, map_to_cluster
@@ -49,7 +50,7 @@ from quorate.model.backup.checkpoint import Checkpoint, CheckpointState
 from quorate.model.backup.restore import RestoreItem, RestoreRequest, RestoreResult
 from quorate.model.base import CorruptData, Value, encode, replace
 from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE
-from quorate.model.kinds import RESOURCE, RESOURCE_TYPE
+from quorate.model.kinds import NODE, RESOURCE, RESOURCE_TYPE
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
 from quorate.model.records import Put, unchanged_guard
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, should_group_be_online
@@ -82,7 +83,12 @@ async def restore(
     elif backup.manifest.functional_level < MIN_COMPATIBLE_RELEASE:
         older = backup.manifest.functional_level
         problems.append(error("backup_older", where="archive", level=older, lowest=MIN_COMPATIBLE_RELEASE))
-    view = freeze_context(context).view
+    view, hold = freeze_context(context).view, hold_for(wanted.of(NODE))
+    if request.rebuild:
+        request = replace(request, confirmed=True, restore_group_states=True)
+        problems += not_new_problems(view)
+        for spec in (one for one in wanted.of(RESOURCE) if one.is_replicated):
+            wanted.intents.pop(spec.group, None)  # it would start without its data
     problems += await in_thread(lambda: map_to_cluster(view, wanted, request.map_nodes, same_cluster=same))
     problems += await in_thread(
         lambda: correct(view, wanted, request, BackupTypes(wanted, context.types, loads_code=False))
@@ -128,12 +134,15 @@ async def restore(
     items: tuple[RestoreItem, ...] = ()
     previous = [(group, context.view.intent(group.id)) for group in busy]
     try:
+        if request.rebuild:
+            holding = new_change_context(context, author, reason)
+            await execute(context, lambda view, change_context: begin_rebuild(view, hold, change_context), holding)
         await _take_offline(context, previous, author, reason or "restore of a backup")
         await _restore_checkpoint_files(context, wanted, same_cluster=same)
         for parts in range(MAX_RESTORE_BATCHES):
             done = await execute(context, command, new_change_context(context, author, reason))
             if not done.items:
-                offline = _groups_left_offline(context.view, changed_groups(view, specs))
+                offline = [] if request.rebuild else _groups_left_offline(context.view, changed_groups(view, specs))
                 problems += _offline_warnings(offline)
                 names_offline = tuple(group.name for group in offline)
                 return replace(response, left_offline=names_offline, items=items, parts=parts, problems=tuple(problems))

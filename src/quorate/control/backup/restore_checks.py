@@ -7,9 +7,11 @@ they are loaded only for a real restore, never for a dry run.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 
 from quorate.control.backup.restore_contents import BackupContents, read_contents, with_location
+from quorate.control.backup.restore_mapping import map_to_cluster
+from quorate.control.backup.secrets import restore_secrets
 from quorate.control.execution.change import ChangeContext
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.planner import Step, plan, with_specs
@@ -20,9 +22,10 @@ from quorate.model.backup.archive import Backup
 from quorate.model.base import Value, replace
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.kinds import NODE, RESOURCE, RESOURCE_TYPE, key_of, kind_of
-from quorate.model.problems import Problem, Severity, has_errors
+from quorate.model.problems import Problem, Severity, has_errors, warning
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.units import unit_name_of_type
+from quorate.ports.secret_keys import SecretKeys
 
 
 class BackupTypes:
@@ -64,6 +67,26 @@ def validate_backup(backup: Backup, types: TypeCatalogue) -> list[Problem]:
     specs = {key: _with_known_nodes(view, spec) for key, spec in wanted.specs.items() if key != keys.SPEC_QUORUM}
     found = step_problems(wanted, plan(view, specs, context, restores=True))
     return problems + [one for one in found if one.severity is Severity.ERROR]
+
+
+def validate_rebuild(
+    backup: Backup, node_names: Sequence[str], map_nodes: Mapping[str, str], backup_keys: SecretKeys | None
+) -> list[Problem]:
+    """Return what a new cluster with these nodes would refuse or lose: unknown nodes, and secrets that cannot be read.
+
+    `backup_keys` is derived from the passphrase. Call `validate_backup` first.
+    """
+    wanted, mapped = read_contents(backup, []), {name.casefold() for name in (*node_names, *map_nodes)}
+    missing = (spec.name for spec in wanted.of(NODE) if spec.name.casefold() not in mapped)
+    problems = [warning("backup_node_without_machine", where="map_nodes", node=name) for name in missing]
+    nodes = [NodeSpec(node=number, name=name) for number, name in enumerate(node_names, 1)]
+    view = with_specs(ClusterView(), {key_of(spec): spec for spec in nodes})
+    problems += (one for one in map_to_cluster(view, wanted, map_nodes, same_cluster=False) if has_errors([one]))
+    if backup_keys is not None:
+        problems += restore_secrets(view, wanted, backup_keys, backup_keys, preview=True)
+    elif any(getattr(spec, "secrets", None) for spec in wanted.specs.values()):
+        problems.append(warning("rebuild_without_secrets", where="archive"))
+    return problems
 
 
 def _with_known_nodes(view: ClusterView, spec: Value) -> Value:

@@ -150,3 +150,9 @@ def _custom_problems(view: ClusterView, current: ClusterCertificate, now_s: floa
     if missing := [name for name in subject_alt_names(view) if not content.is_valid_for(name)]:
         found.append(warning("site_certificate_names", where="certificate", names=", ".join(missing)))
     return found
+
+
+def custom_key_warnings(view: ClusterView) -> list[Problem]:
+    """Return the warning for an eviction that the cluster cannot replace the key of a custom certificate."""
+    is_custom = view.cluster_certificate is not None and view.cluster_certificate.record.is_custom
+    return [warning("site_certificate_known", where="certificate")] if is_custom else []

@@ -5,12 +5,16 @@ The values of secrets are never shown. `core.fencing` decides when a fence devic
 
 from __future__ import annotations
 
+from collections import defaultdict
 from typing import Final
 
 from quorate.control.execution.change import (
     ChangeContext,
     ChangeResult,
     Transaction,
+    no_change,
+    put,
+    with_audit_record,
 )
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_node, find_object
@@ -18,7 +22,7 @@ from quorate.control.execution.read_context import cache_freshness
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.control.planner import change_object, with_properties
 from quorate.control.rules.fence_devices import parameter_problems
-from quorate.core.fencing.targets import agent_parameters
+from quorate.core.fencing.targets import agent_parameters, untested_devices
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
@@ -26,9 +30,11 @@ from quorate.model.cluster.fencing import (
     FenceDevice,
 )
 from quorate.model.common_properties import to_property_values
-from quorate.model.kinds import FENCE_DEVICE
+from quorate.model.kinds import FENCE_DEVICE, key_of
 from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.records import unchanged_guard
 from quorate.model.security.secret_rule import is_secret_name
+from quorate.model.text.formatting import join_names
 from quorate.ports.fencing import FenceAgentResult
 from quorate.ports.secret_keys import DecryptionError
 from quorate.runtime.threads import in_thread
@@ -186,6 +192,43 @@ async def run_device_test(context: Context, name: str) -> FenceTestResult:
         succeeded=plugs_good and bool(device.plugs),
         checks=tuple(checks),
     )
+
+
+def record_device_test(
+    view: ClusterView, tested: FenceDevice, result: FenceTestResult, change_context: ChangeContext
+) -> Transaction[FenceTestResult]:
+    """Let a device count for each node with a new machine, if the device has seen that running machine as on."""
+    is_valid = result.succeeded and view.spec(key_of(tested)) == tested and view.rebuild_hold is None
+    on = {check.node for check in result.checks if check.found == "on"} if is_valid else set()
+    up = (
+        view.nodes[n] for n, known in view.authority.up().items() if known.record.suspicion is None and n in view.nodes
+    )
+    nodes = [one for one in up if one.record.name in on and tested in untested_devices(view, one.record.node)]
+    if not nodes:
+        return no_change(result)
+    name, names = tested.name.casefold(), tuple(one.record.name for one in nodes)
+    specs = (replace(n.record, tested_fence_devices=(*(n.record.tested_fence_devices or ()), name)) for n in nodes)
+    change = Transaction(
+        tuple(unchanged_guard(key_of(one.record), one) for one in nodes),
+        tuple(put(key_of(spec), spec) for spec in specs),
+        replace(result, accepted_for=names),
+    )
+    return with_audit_record(
+        change, change_context, verb="test", kind="fence_device", object_id=name, object_name=tested.name,
+        detail=f"for {', '.join(names)}",
+    )  # fmt: skip
+
+
+def untested_device_warnings(view: ClusterView) -> list[Problem]:
+    """Return a warning for each fence device that does not count for a running node until it is tested."""
+    nodes = defaultdict[str, list[str]](list)
+    for node in sorted(view.authority.up()) if view.rebuild_hold is None else ():
+        for device in untested_devices(view, node):
+            nodes[device.name].append(node_name(view, node))
+    return [
+        warning("fence_device_untested", where=f"fence.{name}", device=name, nodes=join_names(names))
+        for name, names in nodes.items()
+    ]
 
 
 def _plug_check(view: ClusterView, node: int, result: FenceAgentResult) -> FenceCheck:

@@ -7,6 +7,7 @@ each node.
 from __future__ import annotations
 
 from quorate.control.cluster.properties import cluster_record
+from quorate.control.cluster.scrapers import scraper_warnings
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
 from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S
@@ -32,10 +33,11 @@ def start_key_rotation(view: ClusterView, change_context: ChangeContext) -> Tran
     """Start a rotation of the shared keys. It supersedes a rotation that is still in progress."""
     cluster, known = cluster_record(view).record, view.key_change
     begun = next_rotation(known.record if known is not None else None)
+    warnings = _restart_warnings(view) + scraper_warnings(view, change_context.at_s, rotates=True)
     change = Transaction(
         (unchanged_guard(keys.KEY_ROTATION, known),),
         (put(keys.KEY_ROTATION, begun),),
-        ChangeResult(id=cluster.id, name=cluster.name, warnings=tuple(_restart_warnings(view))),
+        ChangeResult(id=cluster.id, name=cluster.name, warnings=tuple(warnings)),
     )
     return with_audit(change, change_context, "replace keys", "cluster")
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import Final, get_args
 
+from quorate.control.cluster.scrapers import metrics_endpoints
 from quorate.control.cluster.sessions import session_deletions
 from quorate.control.execution.access import Caller
 from quorate.control.execution.change import (
@@ -32,7 +33,7 @@ from quorate.model.records import unchanged_guard
 from quorate.model.security.sessions import PasswordRecord
 from quorate.model.security.users import MAX_VALIDITY_DAYS, RoleName, UserCertificate
 from quorate.model.text.formatting import pluralize
-from quorate.schema.users import UserCertificateRequest, UserList, UserView
+from quorate.schema.users import ScrapeTarget, UserCertificateRequest, UserList, UserView
 
 EXPIRY_WARNING_DAYS: Final = 30
 SECONDS_PER_DAY: Final = 86_400
@@ -76,6 +77,7 @@ def issue_certificate(
         expires_s=int(change_context.at_s) + request.days * SECONDS_PER_DAY,
         days=request.days,
         author=change_context.author,
+        nodes=tuple(metrics_endpoints(view)),
     )
     key = keys.USER + key_hash
     change = Transaction(
@@ -214,6 +216,16 @@ def server_key_hashes(view: ClusterView) -> tuple[str, ...]:
     """Return the SHA-256 hashes of the TLS public keys of all nodes and of the cluster's virtual IP."""
     shared = (view.cluster_certificate.record.public_key,) if view.cluster_certificate is not None else ()
     return (*sorted(known.record.public_key for known in view.nodes.values()), *shared)
+
+
+def scrape_targets(view: ClusterView, record: UserCertificate) -> tuple[ScrapeTarget, ...]:
+    """Return the metrics endpoints of the nodes that a user's certificate was issued with."""
+    found = list[ScrapeTarget]()
+    for node, endpoint in metrics_endpoints(view).items():
+        host = next(iter(view.nodes[node].record.addresses.values()), "")
+        address = f"{f'[{host}]' if ':' in host else host}:{endpoint.port}"
+        found += [ScrapeTarget(address=address, certificate=endpoint.certificate)] if node in record.nodes else []
+    return tuple(found)
 
 
 def api_endpoint_urls(view: ClusterView) -> tuple[str, ...]:

@@ -6,13 +6,17 @@ node passes on the caller's name and role, and the receiving node checks the rol
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
+from typing import Final
 
 from quorate.control.execution.credentials import certificate_credential, node_credential
-from quorate.model.base import LocalValue
+from quorate.model.base import LocalValue, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.security.users import Role, UserCertificate
+
+_LOGIN_NAME: Final = re.compile(r"[\w.@$\\-]{1,64}")
 
 
 class Caller(LocalValue):
@@ -63,6 +67,17 @@ def local_caller(user_id: int, user_name: str, daemon_user_id: int) -> Caller:
     no access.
     """
     return Caller(user_name, Role.ADMINISTRATOR if user_id in {0, daemon_user_id} else Role.NOBODY)
+
+
+def behind_sudo(caller: Caller, sudo_user: str) -> Caller:
+    """Return a local administrator under the name of the person who ran `sudo`. Return other callers unchanged.
+
+    Root can claim any name, so the suffix tells this name from that of a user with a certificate or password.
+    """
+    is_local = caller.role is Role.ADMINISTRATOR and not (caller.key or caller.credential or caller.has_session)
+    if not is_local or sudo_user == caller.name or not _LOGIN_NAME.fullmatch(sudo_user):
+        return caller
+    return replace(caller, name=f"{sudo_user} (sudo)")
 
 
 def require_role(caller: Caller, role: Role) -> None:

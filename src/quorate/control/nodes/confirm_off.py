@@ -70,14 +70,17 @@ def _alive_problems(
     found: list[Problem] = []
     if record.state == "up" and record.suspicion is None:
         found.append(error("node_not_suspected", where="node", node=node.name))
-    # The last records of nodes that were lost together still say that they hear each other.
-    if node.node in reachable or any(
-        _receives_heartbeats(view, n, node.node) for n in view.authority.up().keys() & reachable
-    ):
+    if is_heard(view, node.node, reachable):
         found.append(error("node_is_heard", where="node", node=node.name))
     elif record.state == "up" and _is_up_without_heartbeats(view, node.node):
         found.append(error("node_is_alive", where="node", node=node.name, port=node.heartbeat_port))
     return found
+
+
+def is_heard(view: ClusterView, node: int, reachable: frozenset[int]) -> bool:
+    """Return True if the local node, or one of the `reachable` nodes that it hears, receives the node's heartbeats."""
+    # The last records of nodes that were lost together still say that they hear each other.
+    return node in reachable or any(_receives_heartbeats(view, n, node) for n in view.authority.up().keys() & reachable)
 
 
 def _is_up_without_heartbeats(view: ClusterView, node: int) -> bool:

@@ -6,6 +6,8 @@ removes the node's vote, etcd member and records (`core.membership.eviction_step
 
 from __future__ import annotations
 
+from quorate.control.cluster.certificate import custom_key_warnings
+from quorate.control.cluster.scrapers import scraper_warnings
 from quorate.control.execution.blocked_units import blocked_unit_warnings
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
 from quorate.control.execution.lookup import find_node, find_or_refuse
@@ -47,14 +49,14 @@ def evict_node(
         problems += _unmovable_group_problems(view, node, force=request.force)
     if has_errors(problems):
         raise Refused(problems)
-    if view.cluster_certificate is not None and view.cluster_certificate.record.is_custom:
-        problems.append(warning("site_certificate_known", where="certificate"))
-    problems += blocked_unit_warnings(view, node.name)
+    problems += custom_key_warnings(view) + blocked_unit_warnings(view, node.name)
+    problems += scraper_warnings(view, change_context.at_s, leaving=node.node, rotates=True)
     eviction = EvictionRequest(
         id=known.id if known is not None else change_context.audit_id,
         author=change_context.author,
         reason=change_context.reason,
         force=request.force,
+        successor=known.successor if known is not None else 0,
     )
     change = change_node_intent(
         view,

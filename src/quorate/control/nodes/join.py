@@ -7,7 +7,6 @@ certificates.
 
 from __future__ import annotations
 
-import ipaddress
 import math
 from typing import Final, Literal
 
@@ -26,6 +25,7 @@ from quorate.model.base import Value, decode, encode, replace
 from quorate.model.cluster.enrolment import EnrolmentRequest, TokenRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.cluster.versions import SoftwareInfo
+from quorate.model.kinds import key_of
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import Guard, KeyUnchanged, KeyValue, Put, unchanged_guard
 from quorate.wire.join_token import SECRET_BYTES, secret_hash
@@ -80,17 +80,18 @@ def enroll_node(
         with_detected_networks(cluster.record, request),
     )
     problems = validate_join_request(view, cluster.record, request, change_context.at_s)
+    place = _reserved_place(view, request.name)
     problems += token_and_clock_problems(record, request.time_s, change_context.at_s)
     if key_hash is None:
         problems.append(error("certificate_request_bad", where="certificate_request"))
     if problems:
         raise Refused(problems)
-    number = cluster.record.next_node
+    number = place.node if place is not None else cluster.record.next_node
     added_networks = new_networks(view, cluster.record, request.networks)
     fabric, _ = _fabric_address(cluster.record, number, request)
-    node = NodeSpec(
-        node=number,
-        name=request.name,
+    node = replace(
+        place or NodeSpec(node=number, name=request.name),
+        awaits_machine=False,
         addresses={network: value.partition("/")[0] for network, value in request.networks.items()},
         fabric_address=fabric,
         public_key=key_hash or "",
@@ -134,21 +135,36 @@ def token_and_clock_problems(token: TokenRecord, machine_s: float, at_s: float) 
     return problems
 
 
+def _reserved_place(view: ClusterView, name: str, *, will_be_replaced: bool = False) -> NodeSpec | None:
+    """Return the node with this name if a joining machine takes its place."""
+    found = (known.record for known in view.nodes.values() if known.record.name.casefold() == name.casefold())
+    return next(
+        (one for one in found if will_be_replaced or (one.awaits_machine and not view.node_intent(one.node).eviction)),
+        None,
+    )
+
+
 def validate_join_request(
-    view: ClusterView, cluster: ClusterSpec, request: EnrolmentRequest, at_s: float
+    view: ClusterView, cluster: ClusterSpec, request: EnrolmentRequest, at_s: float, *, replaces: bool = False
 ) -> list[Problem]:
-    """Return the problems that prevent a machine from joining now. Its token and CSR are checked elsewhere."""
-    problems = _recent_eviction_problems(view, cluster, at_s)
+    """Return the problems that prevent a machine from joining now. Its token and CSR are checked elsewhere.
+
+    With `replaces`, assume that the node with the machine's name will be replaced first.
+    """
+    place = _reserved_place(view, request.name, will_be_replaced=replaces)
+    number = place.node if place is not None else cluster.next_node
+    problems = _recent_eviction_problems(view, cluster, at_s) if place is None else []
     offered = SoftwareInfo(version=request.version, release=request.release, lowest_release=request.lowest_release)
-    why = incompatibility_reason(view, cluster.next_node, offered)
+    why = incompatibility_reason(view, number, offered)
     if why:
         steps = version_mismatch_remedy(view, request.name)
         problems.append(error("software_incompatible", where="release", node=request.name, why=why, steps=steps))
     problems += etcd_upgrade_problems(etcd_versions(view), request.name, request.etcd)
-    problems += _name_problems(view, request.name) + _port_problems(view, request)
-    problems += network_problems(view, cluster, request.networks)
-    problems += _fabric_address(cluster, cluster.next_node, request)[1]
-    if len(view.nodes) >= MAX_NODES:
+    others = view if place is None else view.copy_with_writes([(key_of(place), None)])
+    problems += _name_problems(others, request.name) + _port_problems(view, request)
+    problems += network_problems(others, cluster, request.networks)
+    problems += _fabric_address(cluster, number, request)[1]
+    if len(others.nodes) >= MAX_NODES:
         problems.append(error("too_many_nodes", maximum=MAX_NODES))
     return problems
 
@@ -184,14 +200,15 @@ def _enrollment(
     change_context: ChangeContext,
 ) -> Transaction[JoinResult]:
     used = replace(record, used_by=key_hash, used_at=change_context.at, node=node.node)
-    updated_cluster = replace(cluster, next_node=node.node + 1)
+    updated_cluster = replace(cluster, next_node=max(cluster.next_node, node.node + 1))
     node_key, name_key = f"{keys.SPEC_NODE}{node.node}", keys.name_index_key("node", node.name)
     change = Transaction(
         guards=(
             KeyUnchanged(token.key, token.mod_revision),
             KeyUnchanged(keys.SPEC_CLUSTER, cluster_revision),  # machines join one by one, so addresses stay unique
-            unchanged_guard(node_key, None),
-            unchanged_guard(name_key, None),
+            unchanged_guard(node_key, view.nodes.get(node.node)),
+            unchanged_guard(name_key, view.name_index.get(name_key) if node.node in view.nodes else None),
+            unchanged_guard(f"{keys.INTENT_NODE}{node.node}", view.node_intents.get(node.node)),
         ),
         writes=(
             Put(token.key, encode(used)),
@@ -261,7 +278,6 @@ def _fabric_address(cluster: ClusterSpec, number: int, request: EnrolmentRequest
         first = next(iter(cluster.networks), "")
         given = request.networks.get(first) or next(iter(request.networks.values()), "")
         return given.partition("/")[0], []
-    prefix = ipaddress.ip_network(cluster.fabric_prefix)
-    if number < prefix.num_addresses - 1:
-        return str(prefix[number]), []
+    if address := cluster.fabric_address(number):
+        return address, []
     return "", [error("fabric_full", prefix=cluster.fabric_prefix, number=number)]

@@ -5,9 +5,12 @@ from __future__ import annotations
 import shlex
 from functools import partial
 
+from quorate.control.backup.rebuild import rebuild_problems
 from quorate.control.cluster.certificate import custom_certificate_warnings
 from quorate.control.cluster.checks import failed_check_warnings
+from quorate.control.cluster.fence_devices import untested_device_warnings
 from quorate.control.cluster.rotate_keys import key_rotation_warnings
+from quorate.control.cluster.scrapers import scraper_warnings
 from quorate.control.cluster.users import certificate_expiry_warnings
 from quorate.control.execution.read_context import ReadContext, cache_freshness, cluster_not_formed_error
 from quorate.control.groups.checkpoints import checkpoint_save_errors
@@ -166,7 +169,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     if up < needed and context.cache_age_s() >= CACHE_STALE_AFTER_S:
         steps = steps_to_restore_majority(view)
         found.append(error("store_without_majority", where="store", up=up, voters=voters, needed=needed, steps=steps))
-    found += _quorum_problems(context)
+    found += _quorum_problems(context) + rebuild_problems(view)
     found += suspended_failover_problems(context)
     found += stuck_node_problems(view) + stalled_daemon_problems(view) + missing_host_problems(view)
     found += misplaced_resource_warnings(view) + unmanaged_server_problems(view)
@@ -204,6 +207,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += key_rotation_warnings(view)
     found += custom_certificate_warnings(view, context.wall_time_s())
     found += certificate_expiry_warnings(view, context.wall_time_s())
+    found += scraper_warnings(view, context.wall_time_s())
     found += heartbeat_path_problems(view, is_outdated=context.cache_age_s() >= CACHE_STALE_AFTER_S)
     found += unset_lease_warnings(view)
     found += _network_problems(view)
@@ -211,7 +215,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         found.append(error("record_damaged", where=key, record=key, why=why))
     found += _forecast_problems(view, context.wall_time_s())
     found += pending_fencing_problems(view)
-    found += fence_secret_warnings(view)
+    found += fence_secret_warnings(view) + untested_device_warnings(view)
     found += failed_stop_problems(view)
     found += type_version_warnings(view)
     found += failed_check_warnings(view)
@@ -273,6 +277,7 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
         return [warning("node_outside", where=f"node.{name}", node=name, steps=steps)]
     member = known.record if (known := view.authority.members.get(node)) is not None else None
     why = f": {describe_down_cause(member, partial(format_time_suffix, view, wall_s))}" if member is not None else ""
+    why = ": it waits for its new machine" if view.nodes[node].record.awaits_machine else why
     return [warning("node_not_up", where=f"node.{name}", node=name, why=why, steps=steps)]
 
 

@@ -41,7 +41,7 @@ def validation_report(
 
 
 def join_problems_by_machine(
-    context: Context, machines: Mapping[str, EnrolmentRequest]
+    context: Context, machines: Mapping[str, EnrolmentRequest], *, replaces: bool
 ) -> dict[str, tuple[Problem, ...]]:
     """Return, for each machine, everything that would prevent it from joining the cluster now.
 
@@ -51,7 +51,10 @@ def join_problems_by_machine(
     if view.cluster is None:
         raise Refused([error("cluster_not_formed")])
     cluster, now_s = view.cluster.record, context.wall_time_s()
-    return {name: tuple(validate_join_request(view, cluster, request, now_s)) for name, request in machines.items()}
+    return {
+        name: tuple(validate_join_request(view, cluster, request, now_s, replaces=replaces))
+        for name, request in machines.items()
+    }
 
 
 def _measured_path(path: HeartbeatPathView) -> NetworkMeasurement:

@@ -199,7 +199,7 @@ def due_notifications(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, 
     If an alert is resolved before its receiver was notified, only the resolution is sent.
     """
     for alert in sorted((known.record for known in view.alerts.values()), key=lambda one: one.began_s):
-        for name, known in view.alert_receivers.items():
+        for name, known in view.active_receivers.items():
             delivery = alert.deliveries.get(name, AlertDeliveryState())
             phase: NotificationPhase = "ended" if alert.ended_s and alert.is_resolvable else "began"
             if (

@@ -69,6 +69,8 @@ def is_running_non_member(view: ClusterView, node: int) -> bool:
 def steps_to_bring_node_up(view: ClusterView, node: int, wall_s: float) -> tuple[str, ...]:
     """Return the commands and actions, in order, with which an administrator brings a down node back."""
     name, join_request, steps = node_name(view, node), view.authority.joins.get(node), list[str]()
+    if node in view.nodes and view.nodes[node].record.awaits_machine:
+        return (f"add its new machine: quorate node replace {name} HOST",)
     if node in view.observed.ending_nodes:
         return (f"a resource does not stop there; reboot {with_node_prefix(name)}: systemctl reboot",)
     if not is_running_non_member(view, node):
@@ -119,7 +121,7 @@ def steps_to_make_nodes_eligible(
     requirements = replace(placement_requirements(placement_state, group, runs=None, room=True), allowed=None)
     nodes = (reason.node for reason in against if reason.code != "excluded_this_round")
     found = (_steps_on_node(placement_state, group, requirements, node) for node in nodes)
-    return [", then ".join(steps) for steps in found if steps]
+    return list(dict.fromkeys(", then ".join(steps) for steps in found if steps))
 
 
 def steps_to_enable_move(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
@@ -136,6 +138,8 @@ def _steps_on_node(
     name, intent, up = node_name(view, node), view.node_intent(node), node in view.authority.up()
     if intent.eviction is not None or (up and intent.stopping):
         return []
+    if view.rebuild_hold is not None:
+        return ["make sure that the old machines are off: quorate node confirm-off --old-cluster"]
     steps = [] if up else list(steps_to_bring_node_up(view, node, placement_state.wall_s))
     if intent.paused or intent.drain:
         steps.append(f"quorate node resume {name}")

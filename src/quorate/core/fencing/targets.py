@@ -34,13 +34,28 @@ class FenceTarget(LocalValue):
 
 
 def fence_levels(view: ClusterView, node: int) -> tuple[FenceLevel, ...]:
-    """Return the devices that can fence the node, by level; empty if no device can."""
+    """Return the devices that can fence the node, by level; empty if no device can.
+
+    An untested device disables its whole level: the other devices of the level may cut only one power supply.
+    """
     able = [known.record for known in view.fence_devices.values() if str(node) in known.record.plugs]
-    numbers = sorted({device.level for device in able})
+    numbers = sorted({device.level for device in able} - {device.level for device in untested_devices(view, node)})
     return tuple(
         tuple(sorted((device for device in able if device.level == number), key=lambda device: device.name))
         for number in numbers
     )
+
+
+def untested_devices(view: ClusterView, node: int) -> list[FenceDevice]:
+    """Return the devices that may still point at the node's previous machine.
+
+    Such a device would report success, because that machine is off, while the node keeps running.
+    """
+    tested = view.nodes[node].record.tested_fence_devices if node in view.nodes else None
+    if tested is None:
+        return []
+    devices = (known.record for name, known in sorted(view.fence_devices.items()) if name not in tested)
+    return [device for device in devices if str(node) in device.plugs]
 
 
 def fence_targets(view: ClusterView, me: int, *, leads: bool) -> tuple[FenceTarget, ...]:

@@ -165,6 +165,8 @@ def node_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | None:
     known = view.authority.members.get(node)
     if known is None or known.record.state != "up":
         return Reason(code="node_down", node=node)
+    if view.rebuild_hold is not None:
+        return Reason(code="rebuild_on_hold", node=node)
     intent = view.node_intent(node)
     if intent.eviction is not None:
         return Reason(code="node_evicted_soon", node=node)

@@ -23,7 +23,7 @@ from quorate.model.cluster.fault_domains import FaultDomainTree
 from quorate.model.cluster.fencing import FenceDevice, FenceHistory
 from quorate.model.cluster.lease_expiry import LeaseExpiryStatus
 from quorate.model.cluster.membership import ClusterFormationRecord, NodeFailureHistory, WatchdogStatus
-from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, EvictedNode, NodeIntent, NodeSpec
+from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, EvictedNode, NodeIntent, NodeSpec, RebuildHold
 from quorate.model.cluster.rolling_update import RollingUpdate
 from quorate.model.cluster.topology import HeartbeatPathsStatus, NetworkSpec, NodeAdaptersStatus
 from quorate.model.cluster.versions import SoftwareInfo
@@ -63,7 +63,7 @@ from quorate.model.resources.workload import Assignment, GroupIntent, GroupSetSp
 from quorate.model.security.cluster_certificate import ClusterCertificate
 from quorate.model.security.sessions import ConsoleSession, PasswordRecord, SignInLink
 from quorate.model.security.shared_keys import KeyRotation, KeyRotationProgress
-from quorate.model.security.users import UserCertificate
+from quorate.model.security.users import MetricsEndpoint, UserCertificate
 
 T = TypeVar("T")
 V = TypeVar("V")
@@ -123,6 +123,7 @@ _STATUS_TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = 
     "software": lambda view, node, record: record.put(view.software, int(node), SoftwareInfo),
     "watchdog": lambda view, node, record: record.put(view.watchdogs, int(node), WatchdogStatus),
     "lapses": lambda view, node, record: record.put(view.lapses, int(node), LeaseExpiryStatus),
+    "metrics": lambda view, node, record: record.put(view.metrics_endpoints, int(node), MetricsEndpoint),
     "units": lambda view, node, record: record.put(view.units, int(node), UnitsStatus),
     "servers": lambda view, node, record: record.put(view.servers, int(node), UnmanagedServersStatus),
     "types": lambda view, node, record: record.put(view.types, int(node), ResourceTypesStatus),
@@ -152,6 +153,7 @@ class ClusterView:
         self.node_failures: dict[int, Versioned[NodeFailureHistory]] = {}
         self.watchdogs: dict[int, Versioned[WatchdogStatus]] = {}
         self.lapses: dict[int, Versioned[LeaseExpiryStatus]] = {}
+        self.metrics_endpoints: dict[int, Versioned[MetricsEndpoint]] = {}
         self.units: dict[int, Versioned[UnitsStatus]] = {}
         """What each node reports about the systemd units of resources."""
         self.servers: dict[int, Versioned[UnmanagedServersStatus]] = {}
@@ -559,6 +561,16 @@ class ClusterView:
     def cluster_spec(self) -> ClusterSpec:
         """The cluster's spec; the defaults before this view has read the store."""
         return self.cluster.record if self.cluster is not None else _NO_CLUSTER
+
+    @property
+    def rebuild_hold(self) -> RebuildHold | None:
+        """The hold of a rebuilt cluster, until a person confirms that the old machines are off; otherwise None."""
+        return self.cluster_intent.record.rebuild_hold if self.cluster_intent is not None else None
+
+    @property
+    def active_receivers(self) -> Mapping[str, Versioned[AlertReceiver]]:
+        """The alert receivers that may get messages now, by name in lower case."""
+        return self.alert_receivers if self.rebuild_hold is None else {}
 
     def quorum_status(self, node: int) -> QuorumStorageStatus | None:
         """Return a node's report about the quorum storage; None if the node has made none since it last joined."""

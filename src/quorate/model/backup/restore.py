@@ -32,6 +32,9 @@ class RestoreRequest(Value, frozen=True, kw_only=True):
     `group/web.properties.priority`. An empty value resets the field."""
     skip: tuple[str, ...] = ()
     """The objects that stay as they are in the cluster, such as `check/gateway`. A group includes its resources."""
+    rebuild: bool = False
+    """If true, this new cluster replaces a lost one. Groups, fence devices, alerts and backups stay disabled until
+    `POST /v1/cluster/confirm-off`. This includes `confirmed` and `restore_group_states`."""
 
 
 class RestoreItem(Value, frozen=True, kw_only=True):

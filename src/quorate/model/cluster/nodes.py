@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 from typing import Annotated, Literal, get_args
 
 from quorate.model.base import Value, field
@@ -48,6 +49,10 @@ class NodeSpec(Value, frozen=True, kw_only=True):
     """The TCP port on which the node's etcd member serves clients."""
     peer_port: int = 7403
     """The TCP port on which the node's etcd member talks to the other members."""
+    awaits_machine: bool = False
+    """True if the node replaces an evicted one, and its new machine has not joined yet (decision 0462)."""
+    tested_fence_devices: tuple[str, ...] | None = None
+    """After a change of machine: the only fence devices that count for this node, in lower case. None: all count."""
 
     @property
     def client_url(self) -> str:
@@ -78,6 +83,8 @@ class EvictionRequest(Value, frozen=True, kw_only=True):
     reason: str = ""
     force: bool = False
     """If true, groups that no other node can run are taken offline. If false, such groups delay the eviction."""
+    successor: int = 0
+    """The number of the new node that inherits the node's name, properties and references. 0 if there is none."""
 
 
 class EvictedNode(Value, frozen=True, kw_only=True):
@@ -149,10 +156,18 @@ class NodeIntent(Value, frozen=True, kw_only=True):
         )
 
 
+class RebuildHold(Value, frozen=True, kw_only=True):
+    """Holds back a cluster that was rebuilt from a backup, because the original may still run (decision 0463)."""
+
+    machines: tuple[str, ...]
+    """The names and addresses of the original's nodes, such as `n1 (10.77.1.1)`."""
+
+
 class ClusterIntent(Value, frozen=True, kw_only=True):
-    """The desired state of the whole cluster: whether it is in maintenance mode."""
+    """The desired state of the whole cluster: whether it is in maintenance mode, or held back after a rebuild."""
 
     maintenance: Maintenance | None = None
+    rebuild_hold: RebuildHold | None = None
 
 
 class DestroyClusterRequest(Value, frozen=True, kw_only=True):
@@ -239,3 +254,8 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     log_level: int = 3
     type_defaults: tuple[str, ...] = ()
     """The timeouts and check intervals that are set for resource types, each as `TYPE.PROPERTY=MILLISECONDS`."""
+
+    def fabric_address(self, node: int) -> str:
+        """Return the fabric address for a node number; "" if the cluster has no fabric, or if its prefix is full."""
+        prefix = ipaddress.ip_network(self.fabric_prefix) if self.fabric_prefix else None
+        return str(prefix[node]) if prefix is not None and node < prefix.num_addresses - 1 else ""

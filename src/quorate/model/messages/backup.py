@@ -34,6 +34,11 @@ PROBLEMS: Final[Messages] = {
         cause="The backup comes from a newer release and can contain settings that this cluster does not know.",
         remedy="upgrade this cluster first: quorate cluster upgrade-level",
     ),
+    "backup_node_without_machine": Message(
+        "no machine has the name of {node!n} of the backup, so its settings are left out",
+        cause="A rebuild finds the nodes of the backup by their names. A new node gets the host name of its machine.",
+        remedy="if a machine replaces it, add --map-node {node}=NAME",
+    ),
     "backup_older": Message(
         "the backup has functional level {level}, but this release reads only backups from level {lowest} on",
         cause="The backup comes from an older release, whose records had other names.",
@@ -118,10 +123,35 @@ PROBLEMS: Final[Messages] = {
         cause="`--map-node` replaces a node wherever the backup names it.",
         remedy="if that is wrong for this {kind}, change it after the restore",
     ),
+    "rebuild_needs_new_cluster": Message(
+        "this cluster already has groups, fence devices or alert receivers",
+        cause="Only a new cluster can be rebuilt from a backup. Its rebuild is over when a person has confirmed the "
+        "old machines off.",
+        remedy="to restore the backup into this cluster, run: quorate cluster restore FILE --dry-run",
+        status=409,
+    ),
+    "rebuild_unconfirmed": Message(
+        "groups, fence devices, alerts and backups are disabled, because the old machines may still run: {machines}",
+        cause="The cluster was rebuilt from a backup. If the original still runs, every group would run twice "
+        "(split brain).",
+        remedy="power the old machines off for good, then run: quorate node confirm-off --old-cluster",
+        status=409,
+    ),
+    "rebuild_without_secrets": Message(
+        "the passwords and other secrets of the backup will not be restored",
+        cause="Only a backup with a passphrase contains secrets, and the rebuild needs that passphrase.",
+        remedy="if the backup has a passphrase, add --passphrase; otherwise set the secrets again afterwards",
+    ),
+    "rebuilt_without_data": Message(
+        "group {group} stays stopped, because a cluster backup does not contain its data",
+        cause="A replicated database or disk would start empty on the new machines, and its clients would write to it.",
+        remedy="restore PostgreSQL with `quorate postgresql restore {group!q}`; or start it empty: quorate group "
+        "start {group!q}",
+    ),
     "snapshot_missing": Message(
         "this machine has no snapshot of the cluster database: {file} does not exist",
         cause="A node writes its snapshot of the cluster database while it runs in a cluster.",
-        remedy="show another snapshot or a backup: quorate cluster show-snapshot --file FILE",
+        remedy="show another snapshot or a backup: quorate cluster backup --show-snapshot --file FILE",
     ),
     "snapshot_time_damaged": Message(
         "{file}: the time of the snapshot is not valid: {time}",

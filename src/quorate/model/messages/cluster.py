@@ -299,6 +299,25 @@ PROBLEMS: Final[Messages] = {
         remedy="give a new one: quorate cluster certificate --replace CERTIFICATE KEY; or let the cluster create one: "
         "quorate cluster certificate --replace --automatic",
     ),
+    "scraper_lacks_node": Message(
+        "Prometheus (user {user}) does not monitor {nodes}: it needs a new nodes.pem and targets.json",
+        cause="A node was added or replaced after the files were issued. The other nodes are still scraped.",
+        remedy="quorate user certificate {user!q} --role viewer --valid-for 1095d; then copy the new files to the "
+        "Prometheus server",
+    ),
+    "scraper_trusts_evicted_node": Message(
+        "Prometheus (user {user}) still trusts the evicted machine of {nodes}: it needs a new nodes.pem and "
+        "targets.json",
+        cause="The other nodes are still scraped. The evicted machine could send metrics, but only at its own address.",
+        remedy="quorate user certificate {user!q} --role viewer --valid-for 1095d; then copy the new files to the "
+        "Prometheus server",
+    ),
+    "scraper_trusts_old_ca": Message(
+        "Prometheus (user {user}) cannot verify any node after the replacement of the keys: it needs a new ca_file",
+        cause="It trusts node-ca.pem, and the CA is replaced after each eviction. The metrics port uses no CA.",
+        remedy="quorate user certificate {user!q} --role viewer --valid-for 1095d; then copy the new files to the "
+        "Prometheus server, and use nodes.pem and targets.json, which survive new keys",
+    ),
     "site_certificate_known": Message(
         "an evicted machine knows the private key of the site's certificate",
         cause="All nodes have this key. After an eviction, the cluster replaces its own keys, but not this one.",

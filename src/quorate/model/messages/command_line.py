@@ -78,6 +78,11 @@ PROBLEMS: Final[Messages] = {
         cause="The command needs a confirmation, because the resources are deleted, too.",
         remedy="to delete the group, add --yes",
     ),
+    "old_cluster_not_confirmed": Message(
+        "nothing was changed, because {given} is not the name of the cluster",
+        cause="The command asks for the name, so that nobody confirms by mistake.",
+        remedy="make sure that the old machines are off, run the command again, and type: {cluster}",
+    ),
     "question_not_answered": Message(
         "the command got no answer to its question, so it has changed nothing",
         cause="The input has ended without an answer. A script, or `ssh` with a command, usually has no terminal.",

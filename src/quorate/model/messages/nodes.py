@@ -22,7 +22,7 @@ PROBLEMS: Final[Messages] = {
         "{node!n} has the address {address}, and is down",
         cause="This machine may have been that node before, and was then installed again.",
         remedy="give an address of this machine; if this machine was {node!n} before, run on a node of the cluster: "
-        "quorate node evict {node!q}",
+        "quorate node replace {node!q} HOST",
     ),
     "drill_after_failures": Message(
         "one more failure within this hour would put {node!n} into quarantine",
@@ -141,6 +141,13 @@ PROBLEMS: Final[Messages] = {
         cause="Without any vote, the cluster database could not accept changes.",
         remedy="let another node vote first: quorate node set NODE weight=1",
     ),
+    "machine_is_other_node": Message(
+        "{machine} is already {node!n} of cluster {cluster}",
+        cause="A machine can be only one node of one cluster.",
+        remedy="name another machine; or, if it no longer belongs to that cluster, run there: quorate node cleanup "
+        "--yes",
+        status=409,
+    ),
     "member_rebuilt": Message(
         "the etcd member of {node!n} is being rebuilt",
         cause="The member gets a copy of all data from the other members. The old data are kept in a renamed "
@@ -171,7 +178,7 @@ PROBLEMS: Final[Messages] = {
         "there is already a {node!n}, and it is down",
         cause="This machine may have been that node before, and was then installed again.",
         remedy="choose another name with --node-name; if this machine was {node!n} before, run on a node of the "
-        "cluster: quorate node evict {node!q}",
+        "cluster: quorate node replace {node!q} HOST",
         status=409,
     ),
     "network_address_form": Message(
@@ -200,6 +207,11 @@ PROBLEMS: Final[Messages] = {
         cause="A machine in other subnets can bring new networks only if the cluster was created with --no-fabric.",
         remedy="the networks of the cluster are: {known}; a machine in another subnet can join only a cluster that was "
         "created with --no-fabric",
+    ),
+    "new_node_not_up": Message(
+        "{node!n} has joined, but is not up after {seconds} s: {why}",
+        cause="The machine is a node now, and its daemon was started.",
+        remedy="remove the cause, and run the same command again; on the machine, see: quorate status",
     ),
     "no_property_given": Message(
         "no property is given",
@@ -282,6 +294,20 @@ PROBLEMS: Final[Messages] = {
         "too few other voters work to copy the data to {node!n} (needed: {needed}, working: {working})",
         cause="A rebuilt member gets its data from the other members. Without a majority of them, data could be lost.",
         remedy="start the other voters first; if no other voter has the data, restore a backup",
+        status=409,
+    ),
+    "replaced_node_runs": Message(
+        "{node!n} still runs, or is not declared down yet",
+        cause="A node can be replaced only while its machine is off.",
+        remedy="stop it with `quorate node stop {node!q} --wait`, and power the machine off; if it is off already: "
+        "quorate node confirm-off {node!q}",
+        status=409,
+    ),
+    "replacement_needs_proof": Message(
+        "nothing proves that the old machine of {node!n} is off",
+        cause="An unreachable machine may still run. It has the keys of the cluster, and perhaps its disks and "
+        "addresses.",
+        remedy="power the old machine off, and make sure that it stays off",
         status=409,
     ),
     "resource_without_owner": Message(

@@ -105,6 +105,10 @@ REASONS: Final[Messages] = {
         "{node} has just joined, and is checking for up to 30 s if it can start the group",
         cause="A failback waits for the readiness check, so that it does not stop a group that could not start again.",
     ),
+    "rebuild_on_hold": Message(
+        "{node} waits for the confirmation that the old machines are off",
+        cause="The cluster was rebuilt from a backup. No group starts while the original may still run it.",
+    ),
     "server_not_ready": Message(
         "resource {subject:RESOURCE} does not work yet, so other instances get the traffic",
         cause="An instance withdraws its addresses and probe ports until its critical resources run and pass their "

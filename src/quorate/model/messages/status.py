@@ -15,6 +15,13 @@ _HEARTBEATS_VITAL: Final = (
 )
 
 PROBLEMS: Final[Messages] = {
+    "fence_device_untested": Message(
+        "fence device {device} does not count for {nodes}, because it may point at the previous machine",
+        cause="The node has a new machine. A device that powers off the previous one would report success while the "
+        "node runs.",
+        remedy="set the address and plug of the new machine with `quorate fence set {device!q}`, then run: quorate "
+        "fence test {device!q}",
+    ),
     "store_unresponsive": Message(
         "the cluster database has not responded to this node for {age} s, so everything that the node shows is "
         "outdated",

@@ -39,8 +39,23 @@ class UserCertificate(Value, frozen=True, kw_only=True):
     """How long the certificate is valid after a renewal."""
     author: str = ""
     """The name of the user who issued the certificate."""
+    nodes: tuple[int, ...] = ()
+    """The numbers of the nodes whose self-signed certificates the user got together with this certificate."""
+    scraper_ca: int | None = None
+    """The generation of the CA that the user trusts when it scrapes metrics.
+
+    0 if it trusts the self-signed certificates instead. None if the certificate was never used for a scrape."""
 
     @property
     def is_renewable(self) -> bool:
         """Return True if the user may renew the certificate. Short-lived certificates are meant to expire."""
         return self.days >= MIN_RENEWABLE_VALIDITY_DAYS
+
+
+class MetricsEndpoint(Value, frozen=True, kw_only=True):
+    """A node's report of the port on which it serves metrics with its self-signed certificate (decision 0461)."""
+
+    port: int
+    """The TCP port. 0 if the node has none."""
+    certificate: str = ""
+    """The certificate in PEM format. It is valid only for the node's own addresses and name."""

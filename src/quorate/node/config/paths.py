@@ -47,6 +47,8 @@ class FilePaths:
         """The certificate that all nodes present at the cluster's virtual IP."""
         self.cluster_key: Final = self.pki / "cluster.key"
         """The private key of the cluster certificate."""
+        self.self_signed_certificate: Final = self.pki / "self-signed.pem"
+        """The certificate that this node presents at its metrics port."""
         self.heartbeat_key: Final = self.pki / "heartbeat.key"
         """The key that authenticates heartbeats."""
         self.secret_keys: Final = self.pki / "secrets.key"

@@ -29,6 +29,7 @@ class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
     client_port: int = 7402
     peer_port: int = 7403
     console_port: int = 7404
+    metrics_port: int = 7405
     etcd: str = ""
     allow_untested_etcd: bool = False
     fence_agents: str = "/usr/sbin"
@@ -52,6 +53,7 @@ SETTING_DESCRIPTIONS: Final = {
     "client_port": "Port of this node's etcd member for the daemons of all nodes.",
     "peer_port": "Port for the connections between etcd members.",
     "console_port": "Port of the web console, for browsers. 0: this node has no web console.",
+    "metrics_port": "Port for Prometheus, with a self-signed certificate that never changes. 0: none.",
     "etcd": "Path of the etcd binary. Empty: search the usual directories.",
     "allow_untested_etcd": "Accept a series of etcd that is newer than those with which Quorate was tested.",
     "fence_agents": "Directory of the fence agents. This node runs no fence agent from another directory.",
@@ -83,6 +85,7 @@ SETTING_RANGES: Final = {
     "client_port": _PORT,
     "peer_port": _PORT,
     "console_port": (0, 65535),
+    "metrics_port": (0, 65535),
     "realtime_priority": (0, 99),
     "link_wait_s": (0, 600),
     "watchdog_timeout_s": (1, 300),

@@ -48,6 +48,7 @@ from quorate.node.tasks.monitoring.checks import NodeCheckTask
 from quorate.node.tasks.monitoring.disk_space import DiskSpaceTask
 from quorate.node.tasks.monitoring.incidents import IncidentTask
 from quorate.node.tasks.monitoring.local_alerts import LocalAlertTask
+from quorate.node.tasks.monitoring.metrics_endpoint import MetricsEndpointTask
 from quorate.node.tasks.monitoring.monitor_heartbeats import MonitorHeartbeatTask
 from quorate.node.tasks.monitoring.peer_reachability import PeerReachabilityTask
 from quorate.node.tasks.monitoring.readiness import ReadinessTask
@@ -116,6 +117,7 @@ class BackgroundTasks:
             started_s=start_time_ticks(os.getppid()) / os.sysconf("SC_CLK_TCK"),
         )
         self.monitors = MonitorHeartbeatTask(context, api.alert_sender, api.secret_keys)
+        self.metrics_endpoint = MetricsEndpointTask(context, listeners.listening.wait, listeners.listen_for_metrics)
         self.store_snapshot = StoreSnapshotTask(context, self._pack_snapshot)
         self.read_position = LastReadRevisionTask(context)
         self.upgrade = UpgradeTask(context, api, listeners.listening)
@@ -172,7 +174,7 @@ class BackgroundTasks:
         changed = None if batch is None else [change.key for change in batch.changes]
         contained = self._context.supervisor.catch_errors
         waiting = (self.units, self.servers, self.types, self.leftovers, self.cluster_certificate, self.readiness)
-        for task in (*waiting, self.rolling_update):
+        for task in (*waiting, self.rolling_update, self.metrics_endpoint):
             task.wake.on_change(batch)
         with contained("networks"):
             self.networks.on_change(batch)
@@ -225,6 +227,7 @@ class BackgroundTasks:
             "installed version": lambda: watch_installed_version(context),
             "upgrade": self.upgrade.run,
             "monitor heartbeats": self.monitors.run,
+            "metrics endpoint": self.metrics_endpoint.run,
             "log size": lambda: limit_log_sizes(context.file_paths.log, context.wait_for_next_check),
         }
         for name, work in urgent.items():

@@ -31,6 +31,7 @@ PORT_SETTING_KEYS: Final = {
     "client": "client_port",
     "peer": "peer_port",
     "console": "console_port",
+    "metrics": "metrics_port",
 }
 
 

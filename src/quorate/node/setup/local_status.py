@@ -44,6 +44,7 @@ class LocalState(Value, frozen=True, kw_only=True):
     state: str
     description: str
     cluster: str = ""
+    cluster_id: str = ""
     node: str = ""
     number: int = 0
     archived_states: tuple[str, ...] = ()
@@ -55,11 +56,12 @@ class LocalState(Value, frozen=True, kw_only=True):
 def local_state(file_paths: FilePaths) -> LocalState:
     """Return this machine's state. Problems are part of the result, and never raised."""
     problems: list[Problem] = []
-    cluster, node, number = "", "", 0
+    cluster, cluster_id, node, number = "", "", "", 0
     try:
         identity = load_identity(file_paths)
         if identity is not None:
             cluster, node, number = identity.cluster_name, identity.name, identity.node
+            cluster_id = identity.cluster_id
             saved = load_saved_cluster(file_paths, identity)
             cluster = saved.cluster.name
             node = next((spec.name for spec in saved.nodes if spec.node == number), node)
@@ -76,6 +78,7 @@ def local_state(file_paths: FilePaths) -> LocalState:
         state=state.name.lower(),
         description=MACHINE_STATE_DESCRIPTIONS[state],
         cluster=cluster,
+        cluster_id=cluster_id,
         node=node,
         number=number,
         archived_states=tuple(str(path) for path in archived_states(file_paths)),

@@ -32,6 +32,10 @@ class RunningCluster(LocalValue, dict=True):
     """The hex token that authorizes probe packets, so that the nodes' sentinels reply to them."""
     send: Callable[[JoinValidationRequest], JoinValidationResponse]
     """Sends the request to the cluster. It blocks, and raises the client's errors."""
+    node_name: str = ""
+    """The name under which the machine will join. Empty: its host name."""
+    replaces: bool = False
+    """True if the machine will replace the node with this name."""
 
     @cached_property
     def nodes(self) -> dict[str, MachineInventory]:
@@ -75,13 +79,13 @@ class RunningCluster(LocalValue, dict=True):
         """Have the cluster's nodes probe the joining machines, and ask whether the cluster would admit them."""
         port = plan.machines[0].udp_port
         requests = {name: replace(self._request(facts), heartbeat_port=port) for name, facts in machines.items()}
-        return await in_thread(self.send, JoinValidationRequest(plan=plan, machines=requests))
+        return await in_thread(self.send, JoinValidationRequest(plan=plan, machines=requests, replaces=self.replaces))
 
     def _request(self, facts: MachineInventory) -> EnrolmentRequest:
         return EnrolmentRequest(
             secret="",
             certificate_request="",
-            name=facts.host_name,
+            name=self.node_name or facts.host_name.partition(".")[0],
             networks={
                 network.name: address
                 for network in self.status.networks

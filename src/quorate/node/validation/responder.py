@@ -124,7 +124,7 @@ async def _next_line(lines: asyncio.StreamReader) -> bytes:
 
 
 def _port_conflicts(settings: Settings, addresses: Iterable[str]) -> tuple[Problem, ...]:
-    ports = (settings.api_port, settings.client_port, settings.peer_port, settings.console_port)
+    ports = (settings.api_port, settings.client_port, settings.peer_port, settings.console_port, settings.metrics_port)
     used = {port: program for port in ports for address in addresses if (program := listening_program(address, port))}
     return tuple(error("validation_port_in_use", port=port, program=program) for port, program in used.items())
 

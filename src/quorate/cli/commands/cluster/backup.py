@@ -1,4 +1,4 @@
-"""The commands `quorate cluster backup` and `quorate cluster show-snapshot`.
+"""The command `quorate cluster backup`.
 
 Every node keeps a snapshot of the cluster database (`node.tasks.database.store_snapshot`), which is readable
 without a running cluster.
@@ -15,7 +15,7 @@ import click
 from quorate.adapters.backup_files import check_backup_target, write_backup
 from quorate.adapters.encryption import new_scrypt_parameters
 from quorate.cli.secret_files import derive_backup_key, passphrase_options
-from quorate.cli.session import Session, local_command, print_problem, read_only_command, refuse_options, reject_empty
+from quorate.cli.session import Session, print_problem, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, print_page
 from quorate.client.backups import read_valid_backup
 from quorate.model.backup.archive import BackupManifest, BackupRequest
@@ -38,6 +38,12 @@ if TYPE_CHECKING:
     help="Write the backup to this file, or to a new file in this directory.",
 )
 @click.option("--check", "checked", metavar="FILE", help="Check if this backup is complete and can be restored.")
+@click.option(
+    "--show-snapshot",
+    is_flag=True,
+    help="Show this node's snapshot of the cluster database, and its age. This works even if the cluster is down.",
+)
+@click.option("--file", "path", metavar="FILE", help="With --show-snapshot: show this snapshot or backup instead.")
 @passphrase_options
 @click.option(
     "--reason",
@@ -47,12 +53,19 @@ if TYPE_CHECKING:
 )
 @read_only_command
 def backup(
-    session: Session, target: str | None, checked: str | None, pass_phrase_file: str | None, ask: bool, reason: str
+    session: Session,
+    target: str | None,
+    checked: str | None,
+    show_snapshot: bool,
+    path: str | None,
+    pass_phrase_file: str | None,
+    ask: bool,
+    reason: str,
 ) -> None:
-    r"""Back up the cluster database, or check a backup.
+    r"""Back up the cluster database, or check or show a backup.
 
-    Specify either --to or --check. The backup is one file on this machine. The backup also contains the saved files of
-    resources (checkpoints). Passwords and other secrets are included only if you give a passphrase.
+    Specify --to, --check or --show-snapshot. The backup is one file on this machine. It also contains the saved files
+    of resources (checkpoints). Passwords and other secrets are included only if you give a passphrase.
 
     Groups keep running during the backup. An existing file is replaced. Keep the backup secret, because it contains the
     whole configuration.
@@ -61,7 +74,13 @@ def backup(
     Examples:
       quorate cluster backup --to /var/backups/alpha.tar --passphrase
       quorate cluster backup --check /var/backups/alpha.tar
+      quorate cluster backup --show-snapshot
     """
+    if show_snapshot:
+        refuse_options("with --show-snapshot", "target", "checked", "pass_phrase_file", "ask", "reason", "endpoint")
+        _show_snapshot(session, path)
+        return
+    refuse_options("without --show-snapshot", "path")
     if (target is None) == (checked is None):
         raise Refused([error("backup_action_form")])
     if checked is not None:
@@ -117,19 +136,7 @@ def _print_secrets(manifest: BackupManifest) -> None:
         echo("to restore the secrets of this backup, you need its passphrase")
 
 
-@click.command("show-snapshot")
-@click.option("--file", "path", metavar="FILE", help="Show this snapshot or backup instead of this node's snapshot.")
-@local_command
-def show_snapshot(session: Session, path: str | None) -> None:
-    r"""Show this node's snapshot of the cluster database.
-
-    The command works even if the node or the whole cluster is down. The output shows the snapshot's age. Later changes
-    are missing. The snapshot is in /var/lib/quorate/copy.tar, and `quorate cluster restore` can restore it.
-
-    \b
-    Example:
-      quorate cluster show-snapshot
-    """
+def _show_snapshot(session: Session, path: str | None) -> None:
     from quorate.control.backup.store_snapshot import summarize_snapshot
 
     copy_path = Path(path) if path is not None else FilePaths.from_environment().store_snapshot

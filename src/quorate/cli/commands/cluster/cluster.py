@@ -7,7 +7,7 @@ from typing import NoReturn
 
 import click
 
-from quorate.cli.commands.cluster.backup import backup, show_snapshot
+from quorate.cli.commands.cluster.backup import backup
 from quorate.cli.commands.cluster.create_cluster import create
 from quorate.cli.commands.cluster.force_quorum import start
 from quorate.cli.commands.cluster.restore import restore
@@ -345,5 +345,5 @@ def report_shutdown_and_exit(session: Session, changed: ChangeResponse, done: st
     poll_then_exit(session, changed, done, lambda: has_node_stopped(session, here=here))
 
 
-for _command in (create, start, backup, restore, show_snapshot):
+for _command in (create, start, backup, restore):
     cluster.add_command(_command)

@@ -5,11 +5,12 @@ from __future__ import annotations
 import ipaddress
 import socket
 from collections import Counter
-from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Final
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
 
 import click
 
+from quorate.cli.commands.cluster.restore import map_node_option
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.prompts import prompt
 from quorate.cli.remote_hosts import (
@@ -20,26 +21,23 @@ from quorate.cli.remote_hosts import (
     ssh_options,
     validate_hosts,
 )
-from quorate.cli.secret_files import read_secret
+from quorate.cli.secret_files import passphrase_options, read_secret
 from quorate.cli.session import Session, local_command, parse_pairs, print_problem, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_json
 from quorate.core.authority.timings import PROFILES
 from quorate.core.validation.proposal import ClusterProposal, propose_cluster
 from quorate.core.validation.report import build_report
 from quorate.model.base import replace, to_builtins_with_defaults
-from quorate.model.problems import Refused, Severity, error, quote_name
+from quorate.model.problems import Refused, Severity, error, has_errors, quote_name
 from quorate.model.text.formatting import pluralize
 from quorate.node.config.paths import FilePaths
 from quorate.node.setup.progress import SetupProgress
 from quorate.output.validation import report_problems
 from quorate.runtime.command_lines import start_command_hint
-from quorate.runtime.process_setup import full_environment
 
 if TYPE_CHECKING:
+    from quorate.cli.cluster_rebuild import ClusterRebuild
     from quorate.node.setup.create import SetupOptions
-
-REMOTE_COMMAND_TIMEOUT_S: Final = 300.0
-"""Timeout for one command on a machine. A join may have to wait for the cooldown after an eviction."""
 
 port_option = click.option(
     "--port",
@@ -87,6 +85,15 @@ node_name_option = click.option(
     help="Subnet for the internal addresses of the cluster database. Default: a /24 that no route claims.",
 )
 @click.option("--no-fabric", is_flag=True, help="Use this in a cloud, and if routers are between the nodes.")
+@click.option(
+    "--from",
+    "backup",
+    callback=reject_empty,
+    metavar="BACKUP",
+    help="Rebuild a lost cluster from this backup. Nothing starts until you confirm that the old machines are off.",
+)
+@map_node_option
+@passphrase_options
 @port_option
 @node_name_option
 @click.option("--no-check", is_flag=True, help="Continue even if a check of a machine fails.")
@@ -106,6 +113,10 @@ def create(
     dns_key_file: str,
     fabric_prefix: str,
     no_fabric: bool,
+    backup: str | None,
+    mapped: tuple[str, ...],
+    pass_phrase_file: str | None,
+    ask: bool,
     ports: tuple[str, ...],
     node_name: str,
     no_check: bool,
@@ -123,6 +134,7 @@ def create(
     \b
     Examples:
       quorate cluster create alpha root@n1 root@n2 root@n3
+      quorate cluster create alpha root@n1 root@n2 root@n3 --from alpha.tar --passphrase
       quorate cluster create alpha --network a=10.77.1.1/24
     """
     from quorate.node.setup.create import SetupOptions
@@ -140,11 +152,19 @@ def create(
         address=address,
         dns=_dns_properties(address, dns_name, dns, dns_key_file),
     )
+    if backup is None:
+        refuse_options("without --from", "mapped", "pass_phrase_file", "ask")
     if hosts:
         refuse_options("with names of machines", "node_name")
-        _create_over_ssh(session, options, hosts, SshSettings(ssh, sudo), is_confirmed=yes)
+        rebuild = None
+        if backup is not None:
+            from quorate.cli.cluster_rebuild import read_rebuild
+
+            refuse_options("with --from: the backup has this setting", "address", "dns_name", "dns", "dns_key_file")
+            rebuild = read_rebuild(backup, parse_pairs("--map-node", mapped), pass_phrase_file, ask=ask)
+        _create_over_ssh(session, options, hosts, SshSettings(ssh, sudo), rebuild, is_confirmed=yes)
     else:
-        refuse_options("without names of machines", "ssh", "sudo", "yes")
+        refuse_options("without names of machines", "ssh", "sudo", "yes", "backup")
         _create_locally(session, options)
 
 
@@ -191,27 +211,22 @@ def _create_locally(session: Session, options: SetupOptions) -> None:
 
 
 def _create_over_ssh(
-    session: Session, options: SetupOptions, hosts: tuple[str, ...], ssh: SshSettings, *, is_confirmed: bool
+    session: Session,
+    options: SetupOptions,
+    hosts: tuple[str, ...],
+    ssh: SshSettings,
+    rebuild: ClusterRebuild | None,
+    *,
+    is_confirmed: bool,
 ) -> None:
-    from quorate.cli.cluster_setup import ClusterSetup, SetupStepFailed
-    from quorate.runtime.child_programs import ChildProgram, ProgramResult
+    from quorate.cli.cluster_setup import ClusterSetup, SetupStepFailed, ssh_runner
 
-    proposal, tried_prefix = _checked_proposal(options, hosts, ssh)
+    proposal, tried_prefix = _checked_proposal(options, hosts, ssh, rebuild)
     if any(not node.is_node for node in proposal.nodes) and not is_confirmed:
         verb = "Add the new nodes to" if proposal.nodes[0].is_node else "Create"
         if prompt(f"{verb} cluster {options.name}? (yes/no)", "--yes").casefold() not in {"y", "yes"}:
             raise Refused([error("setup_not_confirmed")])
-    logins = {host_name_of(host): host for host in hosts}
-
-    def run(machine: str, words: Sequence[str], given: bytes) -> ProgramResult:
-        try:
-            command, environment = ssh.command_for(logins[machine], words), full_environment()
-            return ChildProgram(
-                command, timeout_s=REMOTE_COMMAND_TIMEOUT_S, input=given, environment=environment
-            ).run_blocking()
-        except OSError as problem:
-            return ProgramResult(None, b"", b"", str(problem))
-
+    run = ssh_runner(ssh, hosts)
     first = [
         *("--profile", options.profile),
         *(("--address", options.address) if options.address else ()),
@@ -225,10 +240,14 @@ def _create_over_ssh(
     each = [f"--port={name}={port}" for name, port in options.ports.items()]
     try:
         status = ClusterSetup(options.name, proposal, first, each, run, echo_progress_line, secret=key).execute()
+        if rebuild is not None:
+            status = rebuild.restore(run, proposal.nodes[0].machine)
     except SetupStepFailed as failed:
         session.fail([failed.problem], ExitStatus.FAILED)
     if session.as_json:
         return session.print_json(status)
+    if rebuild is not None:
+        return rebuild.print_next_steps(status)
     for problem in status.problems:
         print_problem(problem)
     echo(f"cluster {status.name} runs on {', '.join(node.name for node in status.nodes)}")
@@ -238,7 +257,9 @@ def _create_over_ssh(
     return echo("next, on one of the nodes: quorate add web --unit nginx --address ADDRESS/PREFIX")
 
 
-def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSettings) -> tuple[ClusterProposal, str]:
+def _checked_proposal(
+    options: SetupOptions, hosts: tuple[str, ...], ssh: SshSettings, rebuild: ClusterRebuild | None
+) -> tuple[ClusterProposal, str]:
     """Validate the machines, and print the proposal. Return it with the tried fabric prefix. May raise Refused."""
     import asyncio
 
@@ -254,9 +275,15 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSet
     measured = asyncio.run(collect_validation_data(hosts, ssh, fabric_prefix=prefix, ports=ports))
     found = [one for one in report_problems(build_report(measured, "")) if one.code != "validation_machine_is_node"]
     errors = [one for one in found if one.severity is Severity.ERROR]
-    if measured.unreachable or (errors and options.check_addresses):
-        raise Refused(errors)
-    proposal = propose_cluster(options.name, measured, options.networks, options.client_networks)
+    of_backup = rebuild.problems(measured) if rebuild is not None else []
+    if measured.unreachable or (errors and options.check_addresses) or has_errors(of_backup):
+        raise Refused([*errors, *of_backup])
+    for problem in of_backup:
+        print_problem(problem)
+    networks, client_networks = options.networks, options.client_networks
+    if rebuild is not None and not (networks or client_networks):
+        networks, client_networks = rebuild.networks(measured)
+    proposal = propose_cluster(options.name, measured, networks, client_networks)
     if problems := option_problems(options, [node.name for node in proposal.nodes]):
         raise Refused(problems)
     for code in dict.fromkeys(one.code for one in found):
@@ -267,8 +294,8 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: SshSet
     nodes = (node.name + (" (is a node already)" if node.is_node else "") for node in proposal.nodes)
     echo_progress_line("")
     echo_progress_line(f"{pluralize(len(proposal.nodes), 'node')}: {', '.join(nodes)}")
-    for use, networks in (("heartbeats and clients", proposal.networks), ("clients only", proposal.client_networks)):
-        for name, address in networks.items() if not proposal.nodes[0].is_node else ():
+    for use, chosen in (("heartbeats and clients", proposal.networks), ("clients only", proposal.client_networks)):
+        for name, address in chosen.items() if not proposal.nodes[0].is_node else ():
             echo_progress_line(f"network {name}: {ipaddress.ip_interface(address).network}, for {use}")
     if measured.fabric_prefix:
         echo_progress_line(f"fabric prefix: {measured.fabric_prefix}, for the cluster database")

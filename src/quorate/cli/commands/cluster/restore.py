@@ -13,9 +13,18 @@ from quorate.cli.session import Session, parse_pairs, print_problem, read_only_c
 from quorate.cli.terminal import echo
 from quorate.client.backups import read_valid_backup, without_unused_entries
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
+from quorate.model.base import decode
 from quorate.model.problems import has_errors
 from quorate.model.text.formatting import pluralize
 from quorate.schema import api
+
+map_node_option = click.option(
+    "--map-node",
+    "mapped",
+    multiple=True,
+    metavar="OLD=NEW",
+    help="Use node NEW wherever the backup names node OLD. Repeat the option for more nodes.",
+)
 
 
 @click.command("restore")
@@ -31,12 +40,14 @@ from quorate.schema import api
     "stay offline.",
 )
 @click.option(
-    "--map-node",
-    "mapped",
-    multiple=True,
-    metavar="OLD=NEW",
-    help="Use node NEW wherever the backup names node OLD. Repeat the option for more nodes.",
+    "--rebuild",
+    is_flag=True,
+    help="This new cluster replaces a lost one. Nothing starts until `quorate node confirm-off --old-cluster`.",
 )
+@click.option(
+    "--request", "is_request", is_flag=True, hidden=True, help="Read a whole request as JSON from standard input."
+)
+@map_node_option
 @click.option(
     "--correct",
     "corrections",
@@ -66,6 +77,8 @@ def restore(
     yes: bool,
     force: bool,
     restore_group_states: bool,
+    rebuild: bool,
+    is_request: bool,
     mapped: tuple[str, ...],
     corrections: tuple[str, ...],
     skip: tuple[str, ...],
@@ -86,6 +99,9 @@ def restore(
       quorate cluster restore /var/backups/alpha.tar --dry-run
       quorate cluster restore /var/backups/alpha.tar --yes
     """
+    if is_request:  # from `cluster create --from`: the archive and its key must not touch a disk or a command line
+        given = decode(sys.stdin.buffer.read(), RestoreRequest, "standard input")
+        return _print(session, session.call(api.RESTORE_BACKUP(body=given, reason=reason)))
     backup = read_valid_backup(file)
     form = backup.manifest.passphrase
     request = RestoreRequest(
@@ -98,9 +114,10 @@ def restore(
         map_nodes=parse_pairs("--map-node", mapped),
         corrections=parse_pairs("--correct", corrections),
         skip=skip,
+        rebuild=rebuild,
     )
     answer = session.call(api.RESTORE_BACKUP(body=request, reason=reason))
-    _print(session, answer)
+    return _print(session, answer)
 
 
 def _print(session: Session, answer: RestoreResult) -> None:

@@ -23,9 +23,11 @@ from quorate.cli.session import (
     reject_empty,
     require_argument,
 )
-from quorate.cli.terminal import echo, echo_file_content
-from quorate.model.problems import Refused, error, quote_name
+from quorate.cli.terminal import echo, echo_file_content, print_page
+from quorate.model.problems import Refused, error, quote_name, warning
 from quorate.model.text.formatting import pluralize
+from quorate.output.changed_objects import changed_object_sections
+from quorate.output.page import Page, Section
 from quorate.schema import api
 from quorate.schema.changes import RenameRequest
 from quorate.schema.configuration import ConfigurationRequest
@@ -149,18 +151,57 @@ def apply(session: Session, file: str, secrets: tuple[str, ...], prune: bool, ig
 
 
 @click.command()
-@_file_option
+@click.argument("since", metavar="[REVISION|ID]", required=False)
+@click.argument("until", metavar="[REVISION|ID]", default="")
+@click.option(
+    "-f", "--file", callback=reject_empty, metavar="FILE", help="The configuration file. `-`: standard input."
+)
 @_prune_option
+@click.option("--history", is_flag=True, help="Compare the configuration at two times instead.")
+@click.option(
+    "--object",
+    "about",
+    default="",
+    callback=reject_empty,
+    metavar="NAME|ID",
+    help="With --history: show only the differences of this object, for example a group.",
+)
 @read_only_command
-def diff(session: Session, file: str, prune: bool) -> None:
-    r"""Show the differences between the cluster and a configuration file.
+def diff(
+    session: Session, since: str | None, until: str, file: str | None, prune: bool, history: bool, about: str
+) -> None:
+    r"""Compare the cluster with a configuration file, or with its past.
 
-    The exit status is 0 if there are none, and 7 if the cluster differs from the file.
+    For a file, the exit status is 0 if there are no differences, and 7 if there are some.
+
+    With --history, give one revision to compare it with the current configuration, or two to compare them with each
+    other. `quorate history list` shows the revisions. The ID of a change stands for the configuration just after it.
 
     \b
-    Example:
+    Examples:
       quorate diff -f cluster.yaml
+      quorate diff --history 1700 1742 --object web
     """
+    if history:
+        refuse_options("with --history", "file", "prune")
+        _diff_history(session, require_argument(since, "REVISION|ID"), until, about)
+    else:
+        refuse_options("without --history", "since", "about")
+        _diff_file(session, require_argument(file, "--file"), prune=prune)
+
+
+def _diff_history(session: Session, since: str, until: str, about: str) -> None:
+    found = session.call(api.DIFF_HISTORY(since=since, until=until, object=about))
+    if session.as_json:
+        return session.print_json(found)
+    words = f"from revision {found.since} to {found.until}: "
+    words += f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences"
+    print_page(Page((Section(sentences=(words,)), *changed_object_sections(found.objects))))
+    for gap in found.incomplete:
+        print_problem(warning("comparison_incomplete", gap=gap))
+
+
+def _diff_file(session: Session, file: str, *, prune: bool) -> None:
     request = ConfigurationRequest(text=read_text(file), prune=prune)
     found = session.call(api.COMPARE_CONFIGURATION(body=request))
     if session.as_json:

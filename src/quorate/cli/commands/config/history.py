@@ -99,39 +99,6 @@ def show(session: Session, change: str) -> None:
     print_page(Page(tuple(sections)))
 
 
-@history.command("diff")
-@click.argument("since", metavar="REVISION|ID")
-@click.argument("until", metavar="[REVISION|ID]", default="")
-@click.option(
-    "--object",
-    "about",
-    default="",
-    callback=reject_empty,
-    metavar="NAME|ID",
-    help="Show only differences of the object with this name or ID, for example a group.",
-)
-@read_only_command
-def diff(session: Session, since: str, until: str, about: str) -> None:
-    r"""Compare the configuration at two times.
-
-    Give one revision to compare it with the current configuration. Give two revisions to compare them with each other.
-    `quorate history list` shows the revisions. If you give the ID of a change, the configuration just after that change
-    is used.
-
-    \b
-    Example:
-      quorate history diff 1700 1742 --object web
-    """
-    found = session.call(api.DIFF_HISTORY(since=since, until=until, object=about))
-    if session.as_json:
-        return session.print_json(found)
-    words = f"from revision {found.since} to {found.until}: "
-    words += f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences"
-    print_page(Page((Section(sentences=(words,)), *changed_object_sections(found.objects))))
-    for gap in found.incomplete:
-        print_problem(warning("comparison_incomplete", gap=gap))
-
-
 @history.command("revert")
 @click.argument("change", metavar="REVISION|ID")
 @click.option(

@@ -12,6 +12,7 @@ from quorate.cli.property_values import given_options
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret_files, secret_file_option
 from quorate.cli.session import Session, modifying_command, parse_pairs, read_only_command, reject_empty
+from quorate.cli.terminal import echo
 from quorate.model.problems import Refused, error
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.security.secret_rule import is_secret_name
@@ -219,12 +220,16 @@ def try_fence_device(session: Session, name: str) -> None:
     The node that runs the test queries the state of the device and of every plug. The exit status is 1 if the test
     fails. Run the test on every node, because any node may have to use the device.
 
+    After `quorate node replace`, a device counts for the node only when it has passed this test.
+
     \b
     Example:
       quorate fence test ipmi-node2
     """
-    found = session.call(api.TEST_FENCE_DEVICE(name))
+    found = session.call(api.ACCEPT_FENCE_DEVICE(name))
     session.show(found)
+    if found.accepted_for and not session.as_json:
+        echo(f"from now on, {found.device} counts for {', '.join(found.accepted_for)}")
     sys.exit(ExitStatus.OK if found.succeeded else ExitStatus.FAILED)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NoReturn
+
 import click
 
 from quorate.cli.commands.maintenance import node_maintenance
@@ -15,7 +17,9 @@ from quorate.cli.session import (
     read_only_command,
     refuse_options,
     reject_empty,
+    require_argument,
 )
+from quorate.cli.terminal import echo
 from quorate.cli.wait_for_stop import has_node_stopped, poll_then_exit
 from quorate.client.modes import run_blocking
 from quorate.client.rolling_upgrade import has_node_restarted
@@ -27,10 +31,12 @@ from quorate.schema import api
 from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest, RebuildMemberRequest, ResumeRequest
 
 LAZY_SUBCOMMANDS = {
+    "add": "nodes.new_machine:add",
     "check": "nodes.check:check",
     "cleanup": "nodes.this_machine:cleanup",
     "join": "nodes.this_machine:join",
     "renew-certificate": "nodes.this_machine:renew_certificate",
+    "replace": "nodes.new_machine:replace_node",
     "run": "nodes.this_machine:run",
     "state": "nodes.this_machine:state",
 }
@@ -39,7 +45,7 @@ LAZY_SUBCOMMANDS = {
 
 @click.group(cls=PropertyCommandGroup, lazy_subcommands=LAZY_SUBCOMMANDS)
 def node() -> None:
-    """Add, run, pause, drain, stop, restart and evict nodes."""
+    """Add, run, pause, drain, stop, restart, replace and evict nodes."""
 
 
 node.add_command(node_maintenance)
@@ -300,10 +306,13 @@ def fence(session: Session, name: str, yes: bool) -> None:
 
 
 @node.command("confirm-off")
-@click.argument("name", metavar="NODE")
+@click.argument("name", metavar="[NODE]", required=False)
+@click.option(
+    "--old-cluster", is_flag=True, help="After `cluster create --from`: confirm that all old machines are off."
+)
 @click.option("--yes", is_flag=True, help="Do not ask for the name of the node as a confirmation.")
 @modifying_command
-def confirm_off(session: Session, name: str, yes: bool) -> None:
+def confirm_off(session: Session, name: str | None, old_cluster: bool, yes: bool) -> None:
     r"""Confirm that an unreachable node is powered off.
 
     The groups of the node can then start on other nodes without further delay. Check the machine first. If it still
@@ -313,16 +322,29 @@ def confirm_off(session: Session, name: str, yes: bool) -> None:
     that the node has failed.
 
     \b
-    Example:
+    Examples:
       quorate node confirm-off node2
+      quorate node confirm-off --old-cluster
     """
-    found = session.call(api.SHOW_NODE(name))
     known = yes or session.preview
+    if old_cluster:
+        refuse_options("with --old-cluster", "name")
+        _confirm_old_cluster_off(session, is_confirmed=known)
+    found = session.call(api.SHOW_NODE(name := require_argument(name, "NODE")))
     again = (
         found.name if known else prompt(f"If {with_node_prefix(found.name)} is certainly off, type its name", "--yes")
     )
     changed = session.change(api.CONFIRM_OFF(name, body=ConfirmPowerOffRequest(name=again)))
     session.finish(changed, "declared down; its groups can start on other nodes", "confirmed off")
+
+
+def _confirm_old_cluster_off(session: Session, *, is_confirmed: bool) -> NoReturn:
+    status = session.call(api.SHOW_CLUSTER())
+    for hold in (one for one in status.problems if one.code == "rebuild_unconfirmed" and not is_confirmed):
+        echo(hold.what, err=True)
+        if (typed := prompt("If they are certainly off, type the name of the cluster", "--yes")) != status.name:
+            raise Refused([error("old_cluster_not_confirmed", given=quote_name(typed), cluster=status.name)])
+    session.finish(session.change(api.CONFIRM_OLD_CLUSTER_OFF()), "groups, alerts and backups are enabled")
 
 
 def _is_evicted() -> bool:

@@ -159,7 +159,7 @@ def validate(
         refuse_options("with --join" if join else "without --storage", "reserve")  # a node may use the disks
     now, cluster = f"{dt.datetime.now(dt.UTC):%FT%TZ}", None
     if join:
-        cluster, storage = _cluster_to_join(session, storage)
+        cluster, storage = cluster_to_join(session, storage)
     if wait_for:
         refuse_options("with --wait-for", "this_machine", "endpoint")
         report = build_report(
@@ -196,7 +196,8 @@ def validate(
         words = ("quorate", "cluster", "create", "NAME", *hosts, *["--sudo"] * sudo, *["--no-fabric"] * no_fabric)
         words += (f"--fabric-prefix={fabric_prefix}",) if fabric_prefix else ()
         echo("")
-        echo(f"next: {'quorate token create' if cluster else shlex.join(words)}")
+        adding = ("quorate", "node", "add", hosts[0], *["--sudo"] * sudo)
+        echo(f"next: {shlex.join(adding if cluster else words)}")
     sys.exit(ExitStatus.FAILED if has_failed else ExitStatus.OK)
 
 
@@ -222,7 +223,7 @@ def _has_endpoints(endpoint: str) -> bool:
         return False
 
 
-def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[RunningCluster, tuple[str, ...]]:
+def cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[RunningCluster, tuple[str, ...]]:
     """Return the running cluster, and the shared paths to test: those in `storage`, plus the quorum storage."""
     file_paths = FilePaths.from_environment()
     try:

@@ -61,7 +61,7 @@ class BackupTask:
     async def check(self) -> None:
         """Take a scheduled backup if one is due, and record its result. May raise StoreError."""
         known, coordinator = self._view.cluster, self._view.authority.coordinator
-        if known is None or coordinator is None or not self._context.leads():
+        if known is None or coordinator is None or not self._context.leads() or self._view.rebuild_hold is not None:
             return
         previous = self._view.backup
         unrecorded = self._last[1] if self._last is not None and self._last[0] == previous else None

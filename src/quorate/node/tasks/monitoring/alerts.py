@@ -87,7 +87,7 @@ class AlertTask:
         async with asyncio.TaskGroup() as deliveries:
             while True:
                 await asyncio.sleep(POLL_INTERVAL_S)
-                if not self._context.leads() or not (self._view.alert_receivers or self._view.alerts):
+                if not self._context.leads() or not (self._view.active_receivers or self._view.alerts):
                     self._watch = AlertTracker()
                     self._results.clear()
                     self.cannot_record = False

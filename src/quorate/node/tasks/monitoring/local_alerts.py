@@ -23,6 +23,7 @@ from quorate.core.alerts.local_alerts import (
     has_coordinator,
     is_alert_sender,
 )
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
@@ -145,7 +146,7 @@ class LocalAlertTask:
     def _receivers(self) -> list[AlertReceiver]:
         if not self._context.cache_updated_at:
             return self._snapshot_receivers or []
-        return [known.record for known in self._context.view.alert_receivers.values()]
+        return [known.record for known in self._context.view.active_receivers.values()]
 
     async def load(self) -> None:
         """Load the local alerts that the previous daemon saved, preferring the newer copy in /run if it exists."""
@@ -181,7 +182,9 @@ class LocalAlertTask:
         if snapshot is None or snapshot.manifest.cluster_id != self._context.identity.cluster_id:
             log.warning("alert", detail="no alert is sent: this node has no usable snapshot of the cluster database")
         else:
-            for entry in (entry for entry in snapshot.entries if entry.key.startswith(keys.SPEC_ALERT_RECEIVER)):
-                with contextlib.suppress(CorruptData):
-                    found.append(decode(entry.value, AlertReceiver))
+            wanted = (
+                one for one in snapshot.entries if one.key.startswith((keys.SPEC_ALERT_RECEIVER, keys.INTENT_CLUSTER))
+            )
+            view = ClusterView().copy_with_writes((one.key, one.value) for one in wanted)
+            found = [known.record for known in view.active_receivers.values()]
         self._snapshot_receivers = found

@@ -36,7 +36,7 @@ class MonitorHeartbeatTask(LocalValue):
         running = dict[tuple[str, int], asyncio.Task[None]]()
         async with asyncio.TaskGroup() as tasks:
             while True:
-                known = self.context.view.alert_receivers if self.context.leads() else {}
+                known = self.context.view.active_receivers if self.context.leads() else {}
                 wanted = {(name, one.revision): one.record for name, one in known.items() if one.record.alive_every_s}
                 for gone in running.keys() - wanted.keys():
                     running.pop(gone).cancel()
