@@ -14,7 +14,7 @@ from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_proper
 from quorate.model.common_properties.parsing import value_from_text
 from quorate.model.problems import Refused, error
 from quorate.model.resources.node_overrides import override_property_name
-from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
+from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.schema import api
 from quorate.schema.changes import PropertyChange
 
@@ -63,8 +63,20 @@ def read_secret_properties(given: Iterable[str], find: PropertyLookup) -> dict[s
     for name, path in parse_pairs("--secret-file", given).items():
         lines, found = read_secret(f"--secret-file {name}", path), find(name)
         is_list = found is not None and found.kind is PropertyKind.STRINGS
+        if found is not None and found.form is PropertyForm.KEY_AND_CERTIFICATES:
+            _require_usable_certificate(path, "\n".join((*lines, "")))
         made[name] = [line for line in lines if line] if is_list else lines[0]
     return made
+
+
+def _require_usable_certificate(path: str, pem: str) -> None:
+    """Raise Refused for a certificate that the nodes would not use. The cluster itself checks only its form."""
+    from quorate.resources.redis.server_certificate import UnusableCertificate, check_certificate
+
+    try:
+        check_certificate(pem)
+    except UnusableCertificate as problem:
+        raise Refused([error("server_certificate_unusable", file=path, why=problem)]) from None
 
 
 def given_options(**options: PropertyValue | tuple[str, ...]) -> dict[str, PropertyValue]:

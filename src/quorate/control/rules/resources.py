@@ -96,7 +96,8 @@ def _check(plan: Plan, before: ResourceSpec | None, after: ResourceSpec) -> Iter
         known = preferred_owner_warnings(view, group, plan.view.resources_of.get(group.id, {}).values())
         yield from (one for one in preferred_owner_warnings(view, group, (after,)) if one not in known)
     old = before.properties if before is not None else {}
-    if new := [name for name, value in after.properties.items() if old.get(name) != value]:
+    secrets = [name for name in after.secrets if before is None or name not in before.secrets]
+    if new := [*(name for name, value in after.properties.items() if old.get(name) != value), *secrets]:
         yield from functional_level_problems(view, manifest.name, new)
     if before is None or old != after.properties:
         yield from (*_address_problems(view, manifest, after), *disk_conflict_problems(plan, before, after))

@@ -15,6 +15,7 @@ PROPERTY_FUNCTIONAL_LEVELS: Final = {
     ("cluster", "type_defaults"): 4,
     ("file_system", "disk_timeout_ms"): 4,
     ("postgresql", "verify_schedule"): 4,
+    ("redis", "tls_certificate"): 4,
     ("replicated_disk", "disk_timeout_ms"): 4,
     ("resource", "ignored_ports"): 4,
     ("resource", "config_paths"): 4,

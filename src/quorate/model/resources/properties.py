@@ -78,6 +78,8 @@ class PropertyForm(enum.Enum):
     BASE64 = "base64"
     PORT_RANGE = "port_range"
     """A port, or the first and the last port with a hyphen between them."""
+    KEY_AND_CERTIFICATES = "key_and_certificates"
+    """The lines of a PEM file with one unencrypted private key, and at least one certificate."""
 
 
 PATH_FORMS: Final = frozenset(
@@ -232,6 +234,7 @@ _FORM_WORDS: Final = {
     PropertyForm.VOLUME: "/DIRECTORY:/DIRECTORY_IN_CONTAINER or NAME:/DIRECTORY_IN_CONTAINER, with options such as :ro",
     PropertyForm.BASE64: "text in base64",
     PropertyForm.PORT_RANGE: "a port or a range of ports, such as 8080 or 600-1023",
+    PropertyForm.KEY_AND_CERTIFICATES: "a PEM file with one unencrypted private key and the chain of certificates",
 }
 
 
@@ -261,6 +264,10 @@ def _form_problems(definition: PropertyDefinition, value: PropertyValue, place: 
     if any("\0" in text for text in texts):
         return [error("property_zero_byte", where=place, property=name)]
     if form is PropertyForm.ANY or value in ("", []):
+        return []
+    if form is PropertyForm.KEY_AND_CERTIFICATES and not _has_form(form, "\n".join(texts)):
+        return [error("property_form", where=place, property=name, value="this text", form=_FORM_WORDS[form])]
+    if form is PropertyForm.KEY_AND_CERTIFICATES:
         return []
     if form is not PropertyForm.ENVIRONMENT and sum(map(len, texts)) + len(texts) - 1 > MAX_PARSED_VALUE_LENGTH:
         return [error("property_too_long", where=place, property=name, maximum=MAX_PARSED_VALUE_LENGTH)]
@@ -319,6 +326,9 @@ def _has_form(form: PropertyForm, text: str) -> bool:  # noqa: C901 - one flat c
             return bool(_BASE64.fullmatch("".join(text.split())))
         case PropertyForm.PORT_RANGE:
             return bool(parse_port_range(text))
+        case PropertyForm.KEY_AND_CERTIFICATES:
+            is_plain = "ENCRYPTED" not in text and text.count("PRIVATE KEY-----") == 2
+            return is_plain and "-----BEGIN CERTIFICATE-----" in text
         case PropertyForm.QUANTITY:
             name, _, amount = text.partition("=")
             return bool(_WORD.fullmatch(name.strip()) and _AMOUNT.fullmatch(amount.strip()))

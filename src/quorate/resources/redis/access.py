@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.paths import locate_file, write_file
+from quorate.resources.redis.server_certificate import ServerCertificate
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.sdk.authority import Credentials
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -74,13 +75,18 @@ class CredentialFiles:
         self.ca_file: Final = f"{self._directory}/authorities.pem"
         self.certificate_file: Final = f"{self._directory}/replica.pem"
         """The certificate and its key. They share one file, so that they always match."""
+        self.server_file: Final = f"{self._directory}/server.pem"
+        """The certificate and key that the TLS port shows: the property `tls_certificate`, or else the replica's."""
         self.password_file: Final = f"{self._directory}/password"
         """The password of the cluster's user, for an administrator of the node."""
 
-    async def write(self, user: str, credentials: Credentials, password_file: str) -> None:
+    async def write(
+        self, user: str, credentials: Credentials, password_file: str, own: ServerCertificate | None
+    ) -> None:
         """Write the CA, certificate and password files. May raise CannotComeOnlineHere or ResourceFailed."""
         texts = {
-            self.ca_file: credentials.authorities,
+            self.ca_file: credentials.authorities + (own.root if own else ""),
+            self.server_file: own.pem if own else credentials.certificate + credentials.key,
             self.certificate_file: credentials.certificate + credentials.key,
             self.password_file: password_file,
         }

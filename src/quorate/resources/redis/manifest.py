@@ -50,11 +50,19 @@ MANIFEST: Final = Manifest(
             required=True,
             words="password with which clients log in",
         ),
+        PropertyDefinition(
+            name="tls_certificate",
+            kind=PropertyKind.STRINGS,
+            form=PropertyForm.KEY_AND_CERTIFICATES,
+            secret=True,
+            words="key, certificate and chain up to the root, in PEM; clients can then use TLS at replication_port",
+        ),
         TAKE_OVER_PROPERTY,
         port_property(6379, "TCP port for clients, the same on all nodes"),
         number_property(
             "replication_port",
-            "TCP port for replicas, which use TLS; 0: port + 10000, or port - 10000 if that is too high",
+            "TCP port for TLS, which replicas use, and clients with tls_certificate; "
+            "0: port + 10000, or port - 10000 if that is too high",
             default=0,
             maximum=65_535,
         ),

@@ -270,7 +270,7 @@ class Redis(ReplicatedType):
                 "the replication is not encrypted; restart the nodes that still run Redis under an older version of "
                 f"Quorate, and open TCP port {server.settings.tls_port} between all nodes"
             )
-        return self._access_problem
+        return self._access_problem or server.certificate_warning
 
     async def _restart_standby(self) -> None:
         followed = self._followed

@@ -20,6 +20,7 @@ from quorate.resources.redis.access import (
     password_rules,
 )
 from quorate.resources.redis.manifest import Settings
+from quorate.resources.redis.server_certificate import ServerCertificate, UnusableCertificate, check_certificate
 from quorate.resources.redis.state import (
     INFO_COMMAND,
     READ_STATE_COMMAND,
@@ -29,6 +30,7 @@ from quorate.resources.redis.state import (
 )
 from quorate.resources.server_ports import IPV4_WILDCARD, IPV6_WILDCARD, PortChecker
 from quorate.resources.server_processes import REDIS_DATASET_ID_FILE, ServerSearchKey
+from quorate.runtime.clock import boot_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
@@ -39,6 +41,8 @@ STOP_TIMEOUT_S: Final = 30.0
 """The timeout for a graceful stop. Redis itself waits up to 10 s for its replicas to catch up."""
 MIN_START_POLL_INTERVAL_S: Final = 0.02
 MAX_SERVER_POLL_INTERVAL_S: Final = 0.5
+CERTIFICATE_CHECK_INTERVAL_S: Final = 60.0
+"""How often an unchanged `tls_certificate` is checked. After it has expired, replicas cannot connect until then."""
 SCRIPT_KILL_ATTEMPTS: Final = 10
 DUMMY_PRIMARY_ADDRESS: Final = ("127.0.0.1", "0")
 """An address that no server can have. A replica of it receives no changes, and accepts no writes from clients."""
@@ -89,6 +93,12 @@ class Server:
         self.files = CredentialFiles(context.resource_id)
         self._own_password = ""
         self._credentials: Credentials | None = None
+        self._certificate: ServerCertificate | None = None
+        """The property `tls_certificate`, as the running server uses it."""
+        self._usable: ServerCertificate | None = None
+        self._checked = ("", 0.0)
+        """The value of `tls_certificate` that was checked last, and when."""
+        self.certificate_warning = ""
         self.refusal = ""
         """Why the server did not report its state at the last query. Empty if it did."""
         self._known: RedisState | None = None
@@ -146,7 +156,8 @@ class Server:
         self._known, self._written_identity = None, ""
         self.is_secured, self.follows_plaintext = await self._prepare(), False
         self._credentials = credentials = await self._current_credentials()
-        await self.files.write(self.settings.user, credentials, self._own_password)
+        self._certificate = await self._usable_certificate()
+        await self.files.write(self.settings.user, credentials, self._own_password, self._certificate)
         argv = shell_command(START_SCRIPT, self.settings.data_directory, LOG_FILTER_SED_SCRIPT)
         result = await self._call(argv, CONFIGURATION=self._configuration(credentials))
         if result.exit_code != 0:
@@ -207,11 +218,14 @@ class Server:
             clients_replicate=not self.is_secured,
             client_functions=own.client_functions,
         )
-        lines += [f"tls-port {own.tls_port}", "tls-protocols TLSv1.3", "tls-auth-clients yes", "tls-replication yes"]
+        lines += [f"tls-port {own.tls_port}", "tls-protocols TLSv1.3", "tls-replication yes"]
         lines += [
             f"tls-ca-cert-file {files.ca_file}",
-            f"tls-cert-file {files.certificate_file}",
-            f"tls-key-file {files.certificate_file}",
+            f"tls-cert-file {files.server_file}",
+            f"tls-key-file {files.server_file}",
+            f"tls-client-cert-file {files.certificate_file}",
+            f"tls-client-key-file {files.certificate_file}",
+            f"tls-auth-clients {_client_authentication(self._certificate)}",
         ]
         lines += [f"masteruser {REPLICA_ACL_USER}", f"masterauth {credentials.passwords[0]}"]
         lines += [f"replica-announce-port {own.port}"]  # clients that discover replicas cannot use the TLS port
@@ -231,15 +245,31 @@ class Server:
         except NoCredentials as problem:
             raise ResourceFailed(str(problem)) from problem
 
+    async def _usable_certificate(self) -> ServerCertificate | None:
+        """Return `tls_certificate`. If replicas would reject it, warn. All nodes then use the replicas' own."""
+        lines = await self._context.secret("tls_certificate")
+        pem = "".join(f"{line}\n" for line in lines) if isinstance(lines, list) else ""
+        if pem == self._checked[0] and (not pem or boot_time_s() < self._checked[1] + CERTIFICATE_CHECK_INTERVAL_S):
+            return self._usable
+        self._usable, self.certificate_warning = None, ""
+        self._checked = pem, boot_time_s()
+        try:
+            if pem:
+                self._usable = check_certificate(pem)
+                self.certificate_warning = self._usable.expiry_warning()
+        except UnusableCertificate as problem:
+            self.certificate_warning = f"tls_certificate is not usable ({problem}), so clients cannot use TLS"
+        return self._usable
+
     async def renew_credentials(self) -> None:
         """Make the running server use the current credentials. May raise CommandFailed or ResourceFailed."""
         previous, current = self._credentials, await self._current_credentials()
-        if previous is None or current == previous:
+        certificate = await self._usable_certificate()
+        if previous is None or (current, certificate) == (previous, self._certificate):
             return
-        await self.files.write(self.settings.user, current, self._own_password)
-        await self.send(
-            "CONFIG", "SET", "tls-cert-file", self.files.certificate_file
-        )  # makes Redis reload all its TLS files
+        await self.files.write(self.settings.user, current, self._own_password, certificate)
+        await self.send("CONFIG", "SET", "tls-cert-file", self.files.server_file)  # Redis reloads all its TLS files
+        await self.send("CONFIG", "SET", "tls-auth-clients", _client_authentication(certificate))
         await self.send("ACL", "SETUSER", REPLICA_ACL_USER, *password_rules(*current.passwords))
         if not self.follows_plaintext:
             await self.send("CONFIG", "SET", "masterauth", secret=current.passwords[0])
@@ -247,7 +277,7 @@ class Server:
             # An evicted node may be connected. Redis does not identify the peer, so force all links to reconnect.
             await self.send("CLIENT", "KILL", "USER", REPLICA_ACL_USER)
             await self.send("CLIENT", "KILL", "TYPE", "master")
-        self._credentials = current
+        self._credentials, self._certificate = current, certificate
 
     async def require_tls_replication(self) -> None:
         """Permanently disable replication without TLS, which exposes the password. May raise CommandFailed."""
@@ -430,6 +460,10 @@ def redis_port_checker(settings: Settings) -> PortChecker:
     hosts = {word: wildcards.get(word.removeprefix("-"), word.removeprefix("-")) for word in words}
     optional = (host for word, host in hosts.items() if word.startswith("-"))
     return PortChecker(hosts.values(), settings.port, settings.tls_port, one_per_name=True, optional=optional)
+
+
+def _client_authentication(certificate: ServerCertificate | None) -> str:
+    return "optional" if certificate else "yes"  # clients have a password, but no certificate
 
 
 def _quoted(text: str) -> str:
