@@ -93,6 +93,14 @@ class DrbdDevice(Protocol):
         """Create an empty file system on the device, which must be Primary."""
         ...
 
+    async def follow_disk_size(self) -> None:
+        """If the backing disk has grown, move the metadata to its end. The device grows when both disks have."""
+        ...
+
+    def grow_file_system(self) -> str:
+        """Let a mounted file system fill the device, in the background. Return why the last attempt failed, or ""."""
+        ...
+
     async def sleep(self, seconds: float) -> None:
         """Sleep between two polls of the device."""
         ...

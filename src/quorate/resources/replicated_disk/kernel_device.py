@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from quorate.files import drbd
+from quorate.files.mounts import Mount, mounts_of_device
 from quorate.files.paths import create_directory, write_file
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.resources.replicated_disks import drbd_device_path
@@ -29,13 +30,16 @@ from quorate.resources.replicated_disk.device import DrbdDevice, PersistedReplic
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import DiskPosition
 from quorate.runtime.child_programs import ChildProgram
+from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.overriding import override
+from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
-from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
+from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed, ResourceProblem
 
 DRBD_COMMAND_TIMEOUT_S: Final = 60.0
 DISK_SETUP_TIMEOUT_S: Final = 3600.0
+GROWTH_RETRY_INTERVAL_S: Final = 300.0
 USERMODE_HELPER: Final = Path("/sys/module/drbd/parameters/usermode_helper")
 DISK_FAILED_MARKER, STATE_FILE_SYMLINK = drbd.DISK_FAILED_MARKER, "note"
 """After a disk error, the handler creates the marker `DISK_FAILED_MARKER`, and truncates the file to which
@@ -45,6 +49,12 @@ DRBD_ATTACH_OPTIONS: Final = (
     "--on-io-error=call-local-io-error",
     "--c-fill-target=1M",
 )
+
+_PACKAGES: Final = {
+    **dict.fromkeys(("mkfs.xfs", "xfs_growfs"), "xfsprogs"),
+    **dict.fromkeys(("mkfs.ext4", "resize2fs"), "e2fsprogs"),
+    "modprobe": "kmod",
+}
 
 T = TypeVar("T")
 
@@ -60,6 +70,15 @@ class KernelDrbdDevice(DrbdDevice):
         self._context, self._current_settings, self._state_file = context, settings, note
         self._used: Settings | None = None
         self._endpoints: connection.Endpoints = ("", "", 0)
+        self._backing_device = 0
+        self._placed_bytes = 0
+        """The size of the backing disk when its metadata were last known to be at its end."""
+        self._searched_bytes = 0
+        """The size of the backing disk when metadata were last looked for at an earlier end."""
+        self._filled_bytes = 0
+        """The size of the device that the file system was last told to fill."""
+        self._tried_s = 0.0
+        self._growing: asyncio.Task[str] | None = None
 
     @property
     def _settings(self) -> Settings:
@@ -99,11 +118,57 @@ class KernelDrbdDevice(DrbdDevice):
     @override
     async def content(self) -> DiskContent:
         await self._remove_leftover()
+        await self.metadata()
         return await read_content(await self._disk())
 
     @override
     async def metadata(self) -> DrbdMetadata | None:
-        return (await _on_disk(_read_size_and_metadata, await self._disk())).metadata
+        disk = await self._disk()
+        found = await _on_disk(_read_size_and_metadata, disk)
+        if found.metadata is None and self._used is not None:  # the disk has grown, and DRBD has not followed yet
+            return (await _on_disk(partial(_read_size_and_metadata, end_bytes=self._placed_bytes), disk)).metadata
+        if (
+            found.metadata is None
+            and found.size_bytes != self._searched_bytes
+            and isinstance(await self.read_state(), tuple)
+        ):
+            # If the disk has grown while the device was down, this moves the metadata. drbdmeta remembers the previous
+            # size and the id of the data. Without --force, it touches no disk that has another id.
+            with contextlib.suppress(ResourceFailed):
+                await self._run_long("drbdmeta", self._minor, "v08", disk, "internal", "check-resize")
+            self._searched_bytes = found.size_bytes
+            found = await _on_disk(_read_size_and_metadata, disk)
+        return found.metadata
+
+    @override
+    async def follow_disk_size(self) -> None:
+        status = self.status()
+        if status is None or not status.has_disk or status.is_frozen or self.disk_hang():
+            return
+        if (size_bytes := _size_bytes(self._backing_device)) <= self._placed_bytes:
+            return
+        # DRBD refuses during a resync, and if neither node is primary.
+        if status.is_in_sync or (status.is_primary and not status.is_connected):
+            with contextlib.suppress(ResourceFailed):
+                # The new blocks may differ, because a file system writes a block before it reads it. A resync of them
+                # would leave the group without a standby meanwhile.
+                await run_program(drbd.DRBDSETUP, "resize", self._minor, "--assume-clean")
+                await run_program(drbd.DRBDSETUP, "check-resize", self._minor)  # records the size for drbdmeta
+                self._placed_bytes = size_bytes
+
+    @override
+    def grow_file_system(self) -> str:
+        if self._growing is not None and not self._growing.done():
+            return ""
+        device = os.makedev(drbd.DRBD_MAJOR, self._settings.minor)
+        problem = self._growing.result() if self._growing is not None else ""
+        size_bytes, now_s = _size_bytes(device), boot_time_s()
+        if size_bytes > self._filled_bytes or (problem and now_s > self._tried_s + GROWTH_RETRY_INTERVAL_S):
+            self._tried_s = now_s
+            for mount in mounts_of_device("", device)[:1]:
+                self._filled_bytes, self._growing = size_bytes, start_task(_fill_device(mount), "grow file system")
+                return ""
+        return problem
 
     @override
     async def prepare(self, identity: int, *, keeps_data: bool) -> None:
@@ -170,6 +235,8 @@ class KernelDrbdDevice(DrbdDevice):
         self._used, name = settings, drbd.resource_name(settings.minor)
         try:
             self._create_markers()
+            self._backing_device = (await in_thread(os.stat, disk)).st_rdev
+            self._placed_bytes = _size_bytes(self._backing_device)
             await self._change_metadata("apply-al")  # after a crash, marks the blocks that may differ
             await run_program(drbd.DRBDSETUP, "new-resource", name, "--on-no-data-accessible=suspend-io")
             await run_program(drbd.DRBDSETUP, "new-minor", name, self._minor, "0")
@@ -181,6 +248,9 @@ class KernelDrbdDevice(DrbdDevice):
             await self.down()
             raise
         (self._markers / drbd.DETACHED_MARKER).unlink()
+        # A file system that we have not created may be smaller than the device on purpose.
+        is_foreign = settings.file_system == "none" or bool(settings.take_over_from)
+        self._filled_bytes = _size_bytes(os.makedev(drbd.DRBD_MAJOR, settings.minor)) if is_foreign else 0
         warn = partial(self._context.log, level="warning")
         await self._context.mounts.watch_disk(disk, settings.disk_timeout_ms, warn)
 
@@ -222,6 +292,9 @@ class KernelDrbdDevice(DrbdDevice):
 
     @override
     async def down(self) -> None:
+        growing, self._growing = self._growing, None
+        if growing is not None:
+            growing.cancel()
         if self._is_own():
             await self._context.mounts.end_replicated_disk(self._settings.minor)
             if drbd.read_status(self._settings.minor) is None and not (self._markers / DISK_FAILED_MARKER).exists():
@@ -330,14 +403,33 @@ async def _on_disk(work: Callable[[str], T], disk: str) -> T:
         raise ResourceFailed(f"{disk} cannot be read: {problem.strerror}") from problem
 
 
-def _read_size_and_metadata(disk: str, flags: int = 0) -> DiskContent:
+def _size_bytes(device: int) -> int:
+    """Return the size of a block device without any I/O on it, or 0 if the device is gone."""
+    try:
+        return int(Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/size").read_text()) * 512
+    except OSError:
+        return 0
+
+
+async def _fill_device(mount: Mount) -> str:
+    """Grow a mounted ext4 or XFS to the size of its device. Return an error message, or ""."""
+    argv = {"ext4": ("resize2fs", mount.source), "xfs": ("xfs_growfs", str(mount.point))}.get(mount.type)
+    try:
+        if argv is not None:
+            await run_program(*argv, timeout_s=DISK_SETUP_TIMEOUT_S)
+    except ResourceProblem as problem:
+        return f"the file system at {mount.point} has not grown with the disk: {problem}"
+    return ""
+
+
+def _read_size_and_metadata(disk: str, flags: int = 0, *, end_bytes: int = 0) -> DiskContent:
     """Read a disk's size and DRBD metadata. Use O_DIRECT, because DRBD's writes bypass the page cache."""
     opened = os.open(disk, os.O_RDONLY | os.O_DIRECT | os.O_CLOEXEC | flags)
     try:
         os.posix_fadvise(opened, 0, 0, os.POSIX_FADV_DONTNEED)
         size = os.lseek(opened, 0, os.SEEK_END)
         with mmap.mmap(-1, DRBD_BLOCK_BYTES) as block:
-            os.preadv(opened, [block], max(size // DRBD_BLOCK_BYTES - 1, 0) * DRBD_BLOCK_BYTES)
+            os.preadv(opened, [block], max((end_bytes or size) // DRBD_BLOCK_BYTES - 1, 0) * DRBD_BLOCK_BYTES)
             return DiskContent(size_bytes=size, metadata=parse_metadata(block[:]))
     finally:
         os.close(opened)
@@ -349,7 +441,7 @@ async def run_program(*argv: str, timeout_s: float = DRBD_COMMAND_TIMEOUT_S) -> 
     try:
         result = await ChildProgram(argv, timeout_s=timeout_s, environment=path, must_reap=True).run()
     except FileNotFoundError:
-        package = {"mkfs.xfs": "xfsprogs", "mkfs.ext4": "e2fsprogs", "modprobe": "kmod"}.get(program, "drbd-utils")
+        package = _PACKAGES.get(program, "drbd-utils")
         raise CannotComeOnlineHere(f"the program {program} is missing: {install_hint(package)}") from None
     if result.status != 0:
         message = " ".join(result.errors.decode(errors="replace").split()) or result.summary

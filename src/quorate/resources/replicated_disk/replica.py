@@ -38,6 +38,7 @@ class DiskReplica(ReplicatedType):
     """The identity of the data on the disk, as it was last read or written."""
     _must_start_alone = False
     _problem = ""
+    _growth_problem = ""
 
     @cached_property
     def device(self) -> DrbdDevice:
@@ -50,7 +51,9 @@ class DiskReplica(ReplicatedType):
     @override
     async def position(self) -> ReplicaPosition | None:
         """Return this replica's replication position, or None if its disk is not up to date."""
+        await self.device.follow_disk_size()
         found = await self._own_position()
+        self._growth_problem = self.device.grow_file_system() if self._primary_position is not None else ""
         self._must_start_alone = (
             found is not None and self._primary_position is None and self._in_sync_offer(found) is None
         )
@@ -90,8 +93,8 @@ class DiskReplica(ReplicatedType):
 
     @override
     def problem(self) -> str:
-        """Return a warning if the backing disk has failed or hangs, or "" if it works."""
-        return self._problem or self.device.disk_hang()
+        """Return a warning if the backing disk has failed or hangs, or if the file system does not grow."""
+        return self._problem or self.device.disk_hang() or self._growth_problem
 
     async def _status_of_primary(self) -> DrbdStatus:
         """Return the primary's DRBD status. Report and raise ResourceFailed if the local device or disk is broken.

@@ -381,5 +381,13 @@ class FakeDevice(DrbdDevice):
         self.disk.signatures = (file_system,)
 
     @override
+    async def follow_disk_size(self) -> None:
+        """Do nothing: simulated disks keep their size."""
+
+    @override
+    def grow_file_system(self) -> str:
+        return ""
+
+    @override
     async def sleep(self, seconds: float) -> None:
         await Turn()
