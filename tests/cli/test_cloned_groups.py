@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from concurrent import futures
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -58,7 +59,10 @@ def fail_copy(line: CommandLine, node: int) -> None:
 
 
 def failed_status(status: GroupStatus) -> GroupStatus:
-    failed = {own: ResourceStatus(state="failed", detail="exit status 1", exhausted=True) for own in status.resources}
+    failed = {
+        own: ResourceStatus(state="failed", detail="exit status 1", exhausted=True, fail_request=one.fail_request)
+        for own, one in status.resources.items()
+    }
     return replace(status, resources=failed, gives_up=Reason(code="resource_failed_for_good", subject="server"))
 
 
@@ -149,12 +153,50 @@ def test_commands_refuse_or_translate_the_name_of_an_instance(proxy: CommandLine
         ("resource", "set", "proxy@node2/server", "user=root"),
     ):
         assert "all instances" in proxy.run(*words, status=2)
-    assert "proxy@node1" in proxy.run("group", "restart", "proxy", status=2)
+    assert "proxy@node1" in proxy.run("resource", "restart", "proxy/server", status=2)
     assert "proxy@node3" in proxy.run("group", "stop", "proxy@node33", status=2)
     proxy.run("resource", "fail", "proxy@node2/server")
     proxy.run("group", "restart", "proxy@node3")
     asked = proxy.world.view.intent(proxy.world.group_id("proxy")).fail
     assert sorted(resource.partition("@")[2] for resource in asked) == ["2", "3"]
+
+
+def rolling_restart(line: CommandLine, status: int, failing: tuple[int, ...] = ()) -> list[str]:
+    """Return the steps that `group restart proxy` prints, while owners obey. Restarts on `failing` nodes fail."""
+    with ThreadPoolExecutor(1) as thread:
+        running = thread.submit(line.run, "group", "restart", "proxy", status=status)
+        while not futures.wait([running], timeout=0.05).done:
+            asked = line.world.view.intent(line.world.group_id("proxy")).fail
+            settle(line, tuple(node for node in failing if any(f"@{node}" in resource for resource in asked)))
+        running.result()
+    return [row for row in line.printed[-1].splitlines() if row.startswith(("moving", "restarting"))]
+
+
+@pytest.mark.slow
+def test_rolling_restart_takes_the_instance_with_the_address_last(proxy: CommandLine) -> None:
+    owner = shown(proxy, "proxy-address")["owner"]
+    proxy.run("group", "restart", "proxy", "--dry-run")
+    assert not proxy.world.view.intent(proxy.world.group_id("proxy")).fail
+    others = [f"restarting proxy@node{node}" for node in (1, 2, 3) if f"node{node}" != owner]
+    assert rolling_restart(proxy, 0) == [
+        *others,
+        f"moving proxy-address away from {owner}",
+        f"restarting proxy@{owner}",
+    ]
+
+
+@pytest.mark.slow
+def test_rolling_restart_stops_at_the_first_instance_that_fails(proxy: CommandLine) -> None:
+    owner = shown(proxy, "proxy-address")["owner"]
+    first, second = (node for node in (1, 2, 3) if f"node{node}" != owner)
+    assert rolling_restart(proxy, 1, (first,)) == [f"restarting proxy@node{first}"]
+    assert f"not begun: proxy@node{second} and proxy@{owner}" in " ".join(proxy.printed[-1].split())
+    assert shown(proxy, "proxy-address")["owner"] == owner
+
+
+def test_only_systemd_units_reload(proxy: CommandLine) -> None:
+    assert "reload_without_units" in proxy.run("group", "restart", "proxy", "--reload", status=2)
+    assert "reload_needs_unit" in proxy.run("resource", "restart", "proxy@node2/server", "--reload", status=2)
 
 
 def test_failed_instance_moves_the_address_and_is_named_everywhere(proxy: CommandLine) -> None:

@@ -138,6 +138,29 @@ def test_one_instance_stops_and_restarts_without_the_others(lab: Lab) -> None:
     move.was_the_only_one()
 
 
+def test_rolling_restart_moves_the_address_once_and_a_reload_never(lab: Lab) -> None:
+    until_whole(lab, 1)
+    owner, number, before = answering(lab), assignment(lab, 1), processes(lab, *NODES)
+    for node in NODES:
+        output(lab, node, f"printf 'frontend more\\n bind :81\\n http-request return status 204\\n' >>{FILE}")
+    quorate_output(lab, 1, "group", "restart", "proxy", "--reload")
+    assert [output(lab, node, "ss -Hltn 'sport = 81'") != "" for node in NODES] == [True] * 3
+    assert (answering(lab), assignment(lab, 1), processes(lab, *NODES)) == (owner, number, before)
+
+    output(lab, 2, f"echo nonsense >>{FILE}")
+    reloaded = quorate(lab, 1, "resource", "restart", "proxy@node2/server", "--reload")
+    refused = quorate(lab, 1, "group", "restart", "proxy")
+    assert (reloaded.returncode, "nonsense" in reloaded.stderr) == (1, True), reloaded.stderr
+    assert (refused.returncode, "proxy@node2 would not start again" in refused.stderr) == (2, True), refused.stderr
+    assert (answering(lab), assignment(lab, 1), processes(lab, *NODES)) == (owner, number, before)
+
+    for node in NODES:
+        output(lab, node, f"cp {FILE}.good {FILE}")
+    quorate_output(lab, 1, "group", "restart", "proxy")
+    assert not {*before, "0"} & set(processes(lab, *NODES))
+    assert (answering(lab) not in {0, owner}, assignment(lab, 1)) == (True, number + 2)
+
+
 def test_power_loss_moves_the_address_once(lab: Lab) -> None:
     move = Move(lab)
     lab.power_off(move.owner)

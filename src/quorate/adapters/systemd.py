@@ -164,6 +164,11 @@ async def stop_units(*units: str, timeout_s: float = JOB_TIMEOUT_S) -> None:
         await _systemctl("stop", "--job-mode=ignore-dependencies", "--", unit, timeout_s=timeout_s)
 
 
+async def reload_unit(unit: str, timeout_s: float) -> None:
+    """Reload a running unit, and wait for the job. May raise SystemdFailed. After a timeout, the job continues."""
+    await _systemctl("reload", "--", unit, timeout_s=timeout_s)
+
+
 async def reset_failed(*units: str) -> None:
     """Reset the units' failed state, so that the start rate limit does not delay the next start."""
     with contextlib.suppress(SystemdFailed):  # systemd has already unloaded a unit

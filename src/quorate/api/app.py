@@ -50,7 +50,7 @@ from quorate.control.execution.wait import (
     wait_for_heartbeats_to_stop,
 )
 from quorate.control.execution.worker_context import worker_context, worker_for_caller
-from quorate.control.groups.control_verbs import find_control_target
+from quorate.control.groups.control_verbs import find_control_target, find_reload_target
 from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.model.base import Value, decode, encode_all_fields, replace
 from quorate.model.cluster.nodes import NodeSpec
@@ -62,7 +62,6 @@ from quorate.ports.worker import Worker
 from quorate.runtime.routes import Route as StarletteRoute
 from quorate.runtime.threads import in_thread
 from quorate.schema import api, internal_api
-from quorate.schema.api import CONTROL_RESOURCE
 from quorate.schema.api_operation import SUDO_USER_HEADER, ApiOperation, ApiRequest, NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.problems import ProblemDocument
@@ -297,8 +296,9 @@ async def _forward_to_node(
     Return None if that is the local node. Raises Refused if the cluster has no such node or resource.
     """
     name, resource = request.path_params["name"], ""
-    if route.operation is CONTROL_RESOURCE:
-        spec, owner = await find_control_target(context, name)
+    if route.operation in {api.CONTROL_RESOURCE, api.RELOAD_RESOURCE}:
+        is_reload = route.operation is api.RELOAD_RESOURCE
+        spec, owner = find_reload_target(context.view, name) if is_reload else await find_control_target(context, name)
         name, resource = str(owner), quote(spec.id, safe="")
     node = find_or_refuse(find_node, context.view, name)
     if node.node == context.node:
@@ -315,7 +315,7 @@ async def _forward_to_node(
         if node.node in context.view.authority.up():
             raise
         raise Refused([error("node_down", where="node", node=node.name)]) from None
-    if status >= 300 or wait_s is None:
+    if status >= 300 or wait_s is None or resource:
         return _json_response(body, status)
     clock = asyncio.get_running_loop()
     began_s = clock.time()

@@ -105,11 +105,12 @@ def _is_running(view: ClusterView, group: str) -> bool:
 
 
 def _has_just_started_elsewhere(view: ClusterView, group: str) -> bool:
-    """Return True if a group has failed over, and only its health checks there have not been tried yet."""
+    """Return True if a group has failed over, and nothing has failed on its new owner yet."""
     known = view.assignments.get(group)
-    status = view.group_status(known.record) if known is not None else None
-    if known is None or status is None or known.record.cause not in {"resource_failed", "returned"}:
+    if known is None or known.record.cause not in {"resource_failed", "returned"}:
         return False
+    if (status := view.group_status(known.record)) is None:  # a restart fails as soon as the group has another owner
+        return view.owner_is_up(known.record)
     reports = status.resources.values()
     return all(one.state == "online" and not (one.awaits_check and one.flags.check is not None) for one in reports)
 

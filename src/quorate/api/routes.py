@@ -233,6 +233,7 @@ _SINGLE_ROUTES: Final = (
     _route(api.RESUME_NODE, command_handler(nodes.resume_node)),
     _route(api.SET_NODE_MAINTENANCE, command_handler(maintenance.set_node_maintenance)),
     _route(api.DRAIN_NODE, node_handlers.drain_node),
+    _route(api.SHOW_NODE_LOAD, node_handlers.show_node_load),
     _route(api.STOP_NODE, node_handlers.stop_node),
     _route(api.RESTART_NODE, node_handlers.restart_node, restarts_node=True),
     _route(
@@ -321,6 +322,7 @@ _SINGLE_ROUTES: Final = (
     _route(api.DELETE_GROUP_SET, command_handler(group_sets.delete_group_set)),
     _route(api.LIST_RESOURCES, paged_handler(objects.list_resources)),
     _route(api.CONTROL_RESOURCE, group_handlers.control_resource),
+    _route(api.RELOAD_RESOURCE, group_handlers.reload_resource),
     _route(api.LIST_TYPES, group_handlers.list_types),
     _route(api.SHOW_TYPE, group_handlers.show_type),
     _route(api.REGISTER_TYPE, group_handlers.register_type),

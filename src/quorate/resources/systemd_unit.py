@@ -12,10 +12,16 @@ from typing import ClassVar, Final
 
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest, TypeCharacteristic
-from quorate.model.resources.units import SERVICE_UNIT_SUFFIX, SYSTEMD_TYPE_PREFIX, is_essential_unit, unit_name_of_type
+from quorate.model.resources.units import (
+    RELOAD_VERB,
+    SERVICE_UNIT_SUFFIX,
+    SYSTEMD_TYPE_PREFIX,
+    is_essential_unit,
+    unit_name_of_type,
+)
 from quorate.resources.progress import wait_with_progress
 from quorate.runtime.overriding import override
-from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType
+from quorate.sdk.resource_type import CannotComeOnlineHere, Json, ResourceFailed, ResourceType
 from quorate.sdk.units import UnitFailed, UnitMissing
 
 FINISH_TIMEOUT_MS: Final = 10_000
@@ -109,6 +115,14 @@ class SystemdUnit(ResourceType):
     async def is_alive(self) -> bool:
         """Return True if systemd reports the unit as active."""
         return await self.context.units.running(self.unit)
+
+    @override
+    async def control(self, verb: str, body: Json) -> Json:
+        """Reload the unit. If that fails, the unit usually keeps its old configuration, so it is no failure."""
+        if verb != RELOAD_VERB:
+            return await super().control(verb, body)
+        await self.context.units.reload(self.unit)
+        return None
 
     def _on_exit(self, why: str) -> None:
         if not self._is_stopping:  # a program may exit when it has finished its work

@@ -291,6 +291,10 @@ class MemoryUnits(Units):
             await asyncio.Event().wait()
 
     @override
+    async def reload(self, unit: str) -> None:
+        """Do nothing: a fake unit has no configuration."""
+
+    @override
     async def stop(self, unit: str) -> None:
         self.active.pop(unit, None)
 

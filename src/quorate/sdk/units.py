@@ -43,6 +43,10 @@ class Units(Protocol):
         """
         ...
 
+    async def reload(self, unit: str) -> None:
+        """Make a running unit read its configuration again, as `systemctl reload` does. May raise UnitFailed."""
+        ...
+
     async def stop(self, unit: str) -> None:
         """Stop the unit gracefully, and kill any remaining processes. May raise UnitFailed."""
         ...

@@ -22,7 +22,7 @@ from quorate.control.execution.stable_start import FIRST_HEALTH_CHECK_WAIT_S, wa
 from quorate.control.groups import group as groups
 from quorate.control.groups import move as moving
 from quorate.control.groups import resource_definition
-from quorate.control.groups.control_verbs import call_control_verb
+from quorate.control.groups.control_verbs import call_control_verb, record_reload, reload_and_watch
 from quorate.control.groups.resource_maintenance import set_resource_maintenance
 from quorate.control.groups.start_on_node import start_group_on_node
 from quorate.control.history import set_properties as several
@@ -234,3 +234,12 @@ async def register_type(call: ApiCall[RegisterTypeRequest]) -> ChangeResponse:
 async def control_resource(call: ApiCall[ControlVerbRequest]) -> ControlVerbResult:
     """Call a verb of an online resource of a custom type, on its node. The history records the call."""
     return await call_control_verb(call.context, call.name, call.body, call.change_context())
+
+
+async def reload_resource(call: ApiCall[NoInput]) -> ChangeResponse:
+    """Make a systemd unit read its configuration again, on its node. The response comes when the reload has ended."""
+    recorded = await call.run_change(lambda view, change_context: record_reload(view, call.name, change_context))
+    if why := await reload_and_watch(call.context, recorded.id):
+        resource = recorded.name  # with its group, if the name is ambiguous
+        return replace(recorded, outcome="failed", problems=(error("reload_failed", resource=resource, why=why),))
+    return replace(recorded, outcome="done")

@@ -30,7 +30,7 @@ from quorate.schema.api_operation import NoInput
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.cluster import KeysResponse
 from quorate.schema.networks import HeartbeatPathMatrix, NodeHeartbeatPaths
-from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest, ReplaceRequest
+from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest, NodeLoad, ReplaceRequest
 
 
 async def get_shared_keys(call: ApiCall[NoInput]) -> KeysResponse:
@@ -168,3 +168,8 @@ async def drain_node(call: ApiCall[DrainRequest]) -> ChangeResponse:
         lambda view, done: wait.until_node_drained(target_node_number(view, done)),
         steady=lambda done: set(view.node_intent(target_node_number(view, done)).drained_groups),
     )
+
+
+async def show_node_load(call: ApiCall[NoInput]) -> NodeLoad:
+    """Return the use of CPU, memory and disks on a node during the last hour."""
+    return call.context.measurements.load

@@ -141,8 +141,14 @@ class Postgresql(Subject[M]):
         )
 
     async def _on_owner(self, request: DatabaseJobRequest) -> DatabaseJobStatus:
-        owner = (await self._connection.send(api.SHOW_GROUP(request.group))).owner
-        return await run_job(self._connection, owner, request)
+        return await run_job(self._connection, await fetch_owner(self._connection, request.group), request)
+
+
+async def fetch_owner(connection: Connection, group: str) -> str:
+    """Return the name of the node that owns a group. Raise Refused if no node does."""
+    if not (owner := (await connection.send(api.SHOW_GROUP(group))).owner):
+        raise Refused([error("group_without_owner", group=group)])
+    return owner
 
 
 def new_job_id() -> str:

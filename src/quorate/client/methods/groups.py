@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Unpack
 
-from quorate.client.changes import Options, Pending, Properties, Subject, as_names
+from quorate.client.changes import DEFAULT_WAIT_TIMEOUT_S, Options, Pending, Properties, Subject, as_names
+from quorate.client.errors import ChangeFailed, NotFinished
 from quorate.client.modes import M, method
 from quorate.schema import api
 from quorate.schema.availability import AvailabilityList
-from quorate.schema.changes import PropertyChange, RenameRequest
+from quorate.schema.changes import ChangeResponse, PropertyChange, RenameRequest
 from quorate.schema.dependencies import GroupDependencies
 from quorate.schema.explanations import GroupExplanation
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest, GroupSetView
@@ -150,6 +151,25 @@ class Groups(Subject[M]):
     async def restart(self, name: str, *, ignore_locked: bool = False, **options: Unpack[Options]) -> Pending[M]:
         """Restart a group on its node. That does not count as a failure."""
         return await self._change(api.RESTART_GROUP(name, ignore_locked=ignore_locked), options)
+
+    @method
+    async def rolling_restart(
+        self, name: str, *, reload: bool = False, timeout_s: float = DEFAULT_WAIT_TIMEOUT_S, reason: str = ""
+    ) -> ChangeResponse:
+        """Restart the instances of a cloned group one at a time. With `reload`, reload the systemd units instead.
+
+        The method always waits. Raise Refused before the first step if any step is not possible. Raise ChangeFailed if
+        a step fails, and NotFinished if one takes more than `timeout_s` seconds. No further step begins then.
+        """
+        from quorate.client.group_restart import GroupRestart
+
+        group = await self._connection.send(api.SHOW_GROUP(name))
+        restart = GroupRestart(self._connection, group, reason=reason, reload=reload, ignore_locked=False)
+        await restart.plan()
+        changed = await restart.run(timeout_s, lambda _: None)
+        if changed.outcome != "done":
+            raise (NotFinished if changed.outcome == "pending" else ChangeFailed)(changed.problems)
+        return changed
 
     @method
     async def move(

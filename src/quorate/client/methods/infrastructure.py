@@ -6,6 +6,7 @@ from typing import Unpack
 
 from quorate.client.changes import Options, Pending, Properties, Subject
 from quorate.client.modes import M, method
+from quorate.model.problems import Refused
 from quorate.schema import api
 from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.fencing import FenceDeviceChange, FenceDeviceList, FenceDeviceView, FenceTestResult, NewFenceDevice
@@ -109,7 +110,13 @@ class FenceDevices(Subject[M]):
 
         With `accept`, a device that passes counts again for the nodes that have got a new machine.
         """
-        return await self._connection.send(api.ACCEPT_FENCE_DEVICE(name) if accept else api.TEST_FENCE_DEVICE(name))
+        try:
+            if accept:
+                return await self._connection.send(api.ACCEPT_FENCE_DEVICE(name))
+        except Refused as refused:
+            if refused.problems[0].code != "route_unknown":  # a node of 1.x responds
+                raise
+        return await self._connection.send(api.TEST_FENCE_DEVICE(name))
 
     @method
     async def delete(self, name: str, **options: Unpack[Options]) -> Pending[M]:

@@ -17,6 +17,7 @@ from quorate.schema.nodes import (
     ConfirmPowerOffRequest,
     DrainRequest,
     EvictRequest,
+    NodeLoad,
     RebuildMemberRequest,
     ReplaceRequest,
     ResumeRequest,
@@ -54,6 +55,11 @@ class Nodes(Subject[M]):
     async def rename(self, name: str, new_name: str, **options: Unpack[Options]) -> Pending[M]:
         """Rename a node. Its groups keep running."""
         return await self._change(api.RENAME_NODE(name, body=RenameRequest(name=new_name)), options)
+
+    @method
+    async def load(self, name: str) -> NodeLoad:
+        """Return the use of CPU, memory and disks on a node during the last hour. Raise Refused if it is down."""
+        return await self._connection.send(api.SHOW_NODE_LOAD(name))
 
     @method
     async def pause(self, name: str, **options: Unpack[Options]) -> Pending[M]:

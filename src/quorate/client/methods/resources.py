@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Unpack
 
-from quorate.client.changes import Options, Pending, Subject
+from quorate.client.changes import Options, Pending, Subject, send_change
+from quorate.client.errors import ChangeFailed
 from quorate.client.modes import M, method
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema import api
@@ -140,6 +141,13 @@ class Resources(Subject[M]):
     async def restart(self, name: str, *, ignore_locked: bool = False, **options: Unpack[Options]) -> Pending[M]:
         """Restart a resource and those that depend on it. That does not count as a failure."""
         return await self._change(api.RESTART_RESOURCE(name, ignore_locked=ignore_locked), options)
+
+    @method
+    async def reload(self, name: str, *, reason: str = "") -> None:
+        """Make a systemd unit read its configuration again, and wait. Raise ChangeFailed if the reload fails."""
+        changed = await send_change(self._connection, api.RELOAD_RESOURCE(name), reason=reason)
+        if changed.outcome == "failed":
+            raise ChangeFailed(changed.problems)
 
     @method
     async def fail(self, name: str, **options: Unpack[Options]) -> Pending[M]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
-from quorate.control.execution.group_state import get_group_assignment
+from quorate.control.execution.group_state import can_cancel_move, get_group_assignment
 from quorate.control.execution.lookup import find_group, find_node, find_or_refuse
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.readiness import unready_target, unready_target_errors
@@ -126,9 +126,8 @@ def cancel_move(view: ClusterView, name: str, change_context: ChangeContext) -> 
     A queued move is deleted (behaviours 03 §10.3). If the move has started, the group returns to its previous node.
     """
     spec = find_or_refuse(find_group, view, name)
-    intent, assignment = view.intent(spec.id), get_group_assignment(view, spec.id)
-    under_way = assignment is not None and assignment.phase == "stop" and assignment.cause == "moved"
-    if intent.move is None and not under_way:
+    intent = view.intent(spec.id)
+    if not can_cancel_move(view, spec.id):
         raise Refused([error("nothing_to_cancel", where="group", group=spec.name)])
     if intent.move is not None and intent.move.cancels:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))

@@ -11,6 +11,7 @@ from typing import Final, Literal
 from quorate.model.base import Value
 
 SYSTEMD_TYPE_PREFIX: Final = "systemd:"
+RELOAD_VERB: Final = "reload"
 SERVICE_UNIT_SUFFIX: Final = ".service"
 
 _NEEDED: Final = ("quorate", "dbus", "dbus-broker", "init", "networking", "NetworkManager", "nftables", "polkit")

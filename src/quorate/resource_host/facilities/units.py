@@ -47,6 +47,8 @@ MIN_UNIT_POLL_INTERVAL_S: Final = 0.005
 MAX_UNIT_POLL_INTERVAL_S: Final = 0.5
 UNIT_CLEANUP_TIMEOUT_S: Final = 5.0
 """How long systemd may clean up after a unit's main process has crashed. After that, the unit counts as failed."""
+UNIT_RELOAD_TIMEOUT_S: Final = 7.0
+"""A reload is a control verb, which must return within 8 seconds."""
 USER_LOOKUP_TIMEOUT_S: Final = 2.0
 """A directory server that does not respond delays the start of a unit by as much."""
 JOURNAL_TIMEOUT_S: Final = 1.0
@@ -157,6 +159,17 @@ class SystemdUnitManager(Units):
         if self._held.get(handle.unit) is handle:
             self._held[handle.unit], started = started, handle
         await self._handles.release(self._resource_id, started)
+
+    @override
+    async def reload(self, unit: str) -> None:
+        began_s = time.time()  # noqa: TID251 - the journal has wall times
+        try:
+            if (await systemd.show_unit_properties(unit, "CanReload"))["CanReload"] != "yes":
+                raise UnitFailed(f"{unit} has no ExecReload=, so only a restart applies its configuration")
+            await systemd.reload_unit(unit, UNIT_RELOAD_TIMEOUT_S)
+        except SystemdFailed as problem:
+            why = await _printed_error(unit, began_s) or f": {problem}"
+            raise UnitFailed(f"systemd cannot reload {unit}{why}") from problem
 
     @override
     async def stop(self, unit: str) -> None:

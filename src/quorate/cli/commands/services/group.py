@@ -180,18 +180,31 @@ def stop(session: Session, name: str, ignore_locked: bool, force: bool) -> None:
 
 @group.command()
 @click.argument("name", metavar="GROUP")
+@click.option(
+    "--reload", is_flag=True, help="Restart nothing, and let the systemd units read their configuration again."
+)
 @ignore_locked_option
 @modifying_command
-def restart(session: Session, name: str, ignore_locked: bool) -> None:
-    r"""Restart a group on its node.
+def restart(session: Session, name: str, reload: bool, ignore_locked: bool) -> None:
+    r"""Restart a group on its node, or reload its units.
 
     All resources stop in their order and start again. That does not count as a failure. If nothing of the group runs,
     the command starts it.
 
+    A cloned group gets a rolling restart: one instance at a time, after the groups that need it have left its node. The
+    command checks first that each instance would start again. It always waits, and stops at the first step that fails.
+    --timeout applies to each step. GROUP@NODE restarts only one instance.
+
     \b
-    Example:
+    Examples:
       quorate group restart web --wait
+      quorate group restart proxy --reload
     """
+    found = session.call(api.SHOW_GROUP(name))
+    if reload or (found.instances is not None and found.instances.working):
+        from quorate.cli.group_restart import restart_in_steps
+
+        restart_in_steps(session, found, reload=reload, ignore_locked=ignore_locked)
     changed = session.change(api.RESTART_GROUP(name, ignore_locked=ignore_locked))
     session.finish(changed, "restarted", "is restarting", failed="did not start again on its node")
 

@@ -74,10 +74,11 @@ def stop(session: Session, name: str, ignore_locked: bool) -> None:
 
 @resource.command()
 @click.argument("name", metavar="RESOURCE")
+@click.option("--reload", is_flag=True, help="Restart nothing, and let a systemd unit read its configuration again.")
 @ignore_locked_option
 @modifying_command
-def restart(session: Session, name: str, ignore_locked: bool) -> None:
-    r"""Restart a resource on its node.
+def restart(session: Session, name: str, reload: bool, ignore_locked: bool) -> None:
+    r"""Restart a resource on its node, or reload it.
 
     Resources that depend on it restart, too. That does not count as a failure. If the resource does not run, the
     command starts it.
@@ -86,6 +87,8 @@ def restart(session: Session, name: str, ignore_locked: bool) -> None:
     Example:
       quorate resource restart site --wait
     """
+    if reload:
+        session.finish(session.change(api.RELOAD_RESOURCE(name)), "reloaded")
     changed = session.change(api.RESTART_RESOURCE(name, ignore_locked=ignore_locked))
     session.finish(changed, "restarted", "is restarting", failed="did not start again on its node")
 
