@@ -13,6 +13,7 @@ from typing import Final, get_args
 
 from quorate.model.base import MutableState, field
 from quorate.model.monitoring.incident import IncidentCause, PhaseDurations
+from quorate.schema.nodes import NodeLoad
 
 HISTOGRAM_BUCKETS_S: Final = (
     0.001,
@@ -93,6 +94,8 @@ class Measurements(MutableState):
     """How often this node has started each resource again after a failure, by the id of the resource."""
     lease_left_s: RollingMinimum = field(default_factory=RollingMinimum)
     """The shortest time, in seconds, for which the lease of this node was still valid."""
+    load: NodeLoad = NodeLoad()
+    """CPU, memory and disks of this machine during the last hour."""
 
     def count_failovers(self, cause: IncidentCause, groups: int, durations: PhaseDurations) -> None:
         """Record an incident: the number of groups that failed over, and the duration of each failover phase."""

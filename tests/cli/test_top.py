@@ -198,7 +198,7 @@ async def test_consequences_that_do_not_fit_on_the_screen_have_pages(line: Comma
 async def test_refused_act_shows_the_reason_and_what_helps(line: CommandLine) -> None:
     async with person(line) as ann:
         await ann.select("web")
-        await ann.pilot.press("a", *["down"] * 4, "enter")
+        await ann.pilot.press("a", *["down"] * 3, "enter")  # a running group has no Start
         await ann.sees("This is not possible now:", "▲ maintenance needs a reason", "→ give a reason")
         assert ann.app.screen.query_one("#apply").disabled
         await ann.pilot.press("tab", *"disk")

@@ -18,7 +18,12 @@ from quorate.schema.history import PastChange
     [
         ({"verb": "adopt"}, "root replaced the data of db"),
         ({"verb": "begin-maintenance"}, "root began the maintenance of db"),
-        ({"verb": "change", "objects": ("db",), "detail": "create group db, online group db"}, "root added db"),
+        ({"verb": "change", "objects": ("db",), "detail": "create group db, online group db"}, "root added service db"),
+        ({"verb": "change", "objects": ("a",), "detail": "move group a, move group b c"}, "root moved a and b c"),
+        (
+            {"verb": "change", "objects": ("a",), "detail": "set node a, pause node a"},
+            "root made 2 changes, titled 'db'",
+        ),
         ({"verb": "of-a-later-version"}, "root ran of-a-later-version on db"),
     ],
 )

@@ -51,7 +51,8 @@ PAGES = (
     "/make/node", "/make/quorum", "/groups/web/move", "/groups/web/add?type=ip_address", "/several/stop?group=web",
     "/settings/group/web/priority", "/settings/group/web/several", "/availability", "/alerts", "/alerts/add",
     "/alerts/ops/change", "/drills", "/drills/begin/drain", "/drills/begin/crash", "/users", "/users/add", "/fencing",
-    "/fencing/add", "/resources/web%2Fsite/change", "/resources/web%2Fsite/log",
+    "/fencing/add", "/resources/web%2Fsite/change", "/resources/web%2Fsite/log", "/readiness", "/validation",
+    "/backups", "/configuration", "/configuration/edit", "/checks/add", "/groups/web/backups",
 )  # fmt: skip
 COLOURFUL = ("/", "/groups/web", "/groups/web/move", "/make/service?step=2&template=program")
 """Pages that have every colour of the style sheet."""
@@ -203,7 +204,9 @@ async def use(page: Page, link: Locator, *, by_keyboard: bool) -> None:
 
 
 async def test_every_act_is_in_the_list() -> None:  # the mark of this file is only for async functions
-    assert {(kind, verb) for kind, _, verb in ACTS} == {act for act, known in ACTIONS.items() if known.is_in_menus}
+    elsewhere = {("resources", "reload")}  # it needs a unit, which test_daily_work.py has
+    offered = {act for act, known in ACTIONS.items() if known.is_in_menus}
+    assert {(kind, verb) for kind, _, verb in ACTS} == offered - elsewhere
 
 
 @pytest.mark.parametrize("acts", first(1, [ACTS[:4], ACTS]), ids=len)

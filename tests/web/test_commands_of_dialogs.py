@@ -12,9 +12,11 @@ from in_memory.commands_run import run
 from in_memory.console_browser import Browser, add_past, browser
 from named_commands import fault_of, in_console
 
+from quorate.control.cluster.checks import create_check
 from quorate.control.cluster.fence_devices import create_device
 from quorate.output.actions import ACTIONS, OVERRIDE_FIELD, command_line
 from quorate.output.service_templates import SERVICE_TEMPLATES
+from quorate.schema.checks import NewCheck
 from quorate.schema.fencing import NewFenceDevice
 from quorate.web.app import Console
 from quorate.web.pages.drills import DRILL_DESCRIPTIONS
@@ -24,7 +26,8 @@ __all__ = ["browser"]
 NAMES = {"groups": "web", "nodes": "node2", "resources": "web%2Fsite"}
 DIALOGS = (
     *("/users/add", "/users/ann/change", "/users/ann/revoke", "/sessions/1/end", "/tokens/1/revoke"),
-    *("/fencing/add", "/fencing/pdu/change", "/fencing/pdu/delete"),
+    *("/checks/add", "/checks/gateway/change", "/checks/gateway/delete", "/configuration/edit"),
+    *("/cluster/confirm-old-cluster-off", "/fencing/add", "/fencing/pdu/change", "/fencing/pdu/delete"),
     *("/alerts/add", "/alerts/ops/change", "/alerts/ops/delete"),
     *("/cluster/resume-failover", "/cluster/end-maintenance", "/several/stop?group=web", "/drills/01B/stop"),
     *("/settings/group/web/priority", "/settings/cluster/all/several", "/settings/node/node1/several"),
@@ -33,7 +36,11 @@ DIALOGS = (
     *(f"/drills/begin/{kind}" for kind in DRILL_DESCRIPTIONS),
     *(f"/{kind}/{NAMES[kind]}/{verb}" for kind, verb in ACTIONS),
 )
-WITHOUT_COMMAND = {"/incidents/{id}/notes", "/make/quorum"}
+WITHOUT_COMMAND = {
+    "/incidents/{id}/notes",
+    "/make/quorum",
+    "/groups/{name}/use-restored-data",
+}  # test_daily_work.py has the last
 
 
 def choices_in(page: str) -> Iterator[dict[str, str]]:
@@ -49,6 +56,8 @@ async def test_every_dialog_offers_a_command_that_the_command_line_accepts(brows
     await add_past(browser.world)
     device = NewFenceDevice(name="pdu", plugs={"node2": "2"}, properties={"agent": "fence_twin"})
     await run(browser.world, lambda view, context: create_device(view, device, True, context))
+    check = NewCheck(name="gateway", properties={"targets": ["ping://192.0.2.1"]})
+    await run(browser.world, lambda view, context: create_check(view, check, context))
     paths = (*DIALOGS, f"/changes/{(await browser.page('/changes')).names[0]}/revert")
     for path in paths:
         page = (await browser.http.get(path)).raise_for_status().text

@@ -103,7 +103,7 @@ async def test_page_of_nodes_shows_where_checks_fail(browser: Browser) -> None:
 
 async def test_pages_show_availability_drills_and_alerts(browser: Browser) -> None:
     await add_past(browser.world)
-    await browser.person("ann", "viewer")
+    await browser.person("ann", "administrator")
     await browser.sign_in("ann")
     for path in ("/availability", "/groups/web"):
         page = (await browser.http.get(path)).text
@@ -257,7 +257,7 @@ async def test_search_finds_objects_and_opens_the_dialog_of_an_act(browser: Brow
 
 
 async def test_search_finds_settings_of_the_cluster_and_of_the_object_that_is_named(browser: Browser) -> None:
-    await browser.person("ann", "viewer")
+    await browser.person("ann", "administrator")
     await browser.sign_in("ann")
     assert 'href="/settings/cluster/all/quarantine_threshold"' in (await browser.http.get("/find?q=Quarantine")).text
     named = (await browser.http.get("/find?q=web+locked+from")).text
@@ -331,7 +331,7 @@ async def test_resource_without_news_is_shown_with_its_first_property(browser: B
 
 
 async def test_group_without_failover_target_shows_what_would_help(browser: Browser) -> None:
-    await browser.person("ann", "viewer")
+    await browser.person("ann", "administrator")
     await browser.sign_in("ann")
     await run(
         browser.world,

@@ -11,11 +11,12 @@ from collections.abc import Callable, Mapping
 from typing import Final, Literal
 
 from quorate.model.base import LocalValue
+from quorate.model.security.users import Role
 from quorate.model.text.formatting import format_duration_ms, pluralize
 from quorate.schema import api
 from quorate.schema.api_operation import ApiOperation, ApiRequest
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.groups import MaintenanceRequest, MoveRequest
+from quorate.schema.groups import MaintenanceRequest, MoveRequest, ReplicaActionRequest
 from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest, ResumeRequest
 from quorate.schema.previews import PredictedStepView, Preview
 
@@ -66,6 +67,14 @@ class Action(LocalValue):
     short_label: str = ""
     """The menu label, if it is not simply the title without the name."""
 
+    noun: str = ""
+    """The first word of the command, if it is not the kind of the object."""
+
+    @property
+    def role(self) -> Role:
+        """Return the lowest role that may run the action."""
+        return self.request("", {}).operation.role
+
     @property
     def menu_label(self) -> str:
         """Return the label in the object's menu."""
@@ -111,6 +120,20 @@ def _end_of_maintenance(what: str, operation: ApiOperation[MaintenanceRequest, C
         options=lambda _: ("--off",),
         command="maintenance",
         waits=False,
+    )
+
+
+def _on_replica(verb: str, note: str, operation: ApiOperation[ReplicaActionRequest, ChangeResponse]) -> Action:
+    return Action(
+        f"{verb.capitalize()} a replica of {{}}",
+        lambda name, form: operation(name, body=ReplicaActionRequest(node=form.get("node", ""))),
+        note,
+        lambda nodes: (ChoiceField("node", "The replica on", tuple((node, node) for node in nodes) or (("", ""),)),),
+        lambda form: ("--node", form.get("node", "")),
+        command=verb,
+        is_irreversible=verb == "rebuild",
+        is_in_menus=False,
+        noun="replica",
     )
 
 
@@ -164,6 +187,12 @@ ACTIONS: Final[Mapping[tuple[ObjectKind, str], Action]] = {
         "Restart {}",
         lambda name, form: api.RESTART_GROUP(name, ignore_locked=_overrides(form)),
         override="--ignore-locked",
+    ),
+    ("groups", "restart-replica"): _on_replica("restart", "The primary keeps running.", api.RESTART_REPLICA),
+    ("groups", "rebuild-replica"): _on_replica(
+        "rebuild",
+        "A new copy replaces the data on this node. Until then, the group cannot fail over to it.",
+        api.REBUILD_REPLICA,
     ),
     ("groups", "maintenance"): _maintenance("this group", api.SET_GROUP_MAINTENANCE),
     ("groups", "end-maintenance"): _end_of_maintenance("this group", api.SET_GROUP_MAINTENANCE),
@@ -269,6 +298,13 @@ ACTIONS: Final[Mapping[tuple[ObjectKind, str], Action]] = {
         "Resources that depend on it restart, too.",
         override="--ignore-locked",
     ),
+    ("resources", "reload"): Action(
+        "Reload {}",
+        lambda name, _: api.RELOAD_RESOURCE(name),
+        "The systemd unit reads its configuration again, and keeps running.",
+        command="restart --reload",
+        waits=False,
+    ),
     ("resources", "fail"): Action(
         "Simulate a failure of {}",
         lambda name, _: api.FAIL_RESOURCE(name),
@@ -288,19 +324,12 @@ ACTIONS: Final[Mapping[tuple[ObjectKind, str], Action]] = {
 }
 
 
-def menu_actions(kind: ObjectKind) -> tuple[tuple[str, str], ...]:
-    """Return the verb and menu label of each action on this kind of object."""
-    return tuple(
-        (verb, action.menu_label) for (own, verb), action in ACTIONS.items() if own == kind and action.is_in_menus
-    )
-
-
 def command_line(kind: ObjectKind, name: str, verb: str, action: Action, form: Form) -> str:
     """Return the CLI command that is equivalent to running an action with these form values."""
     reason = ("--reason", form["reason"]) if form.get("reason") else ()
     wait = ("--wait",) if action.waits else ()
     override = action.override.split() if form.get(OVERRIDE_FIELD) else ()
-    command = ("quorate", kind[:-1], *(action.command or verb).split(), name)
+    command = ("quorate", action.noun or kind[:-1], *(action.command or verb).split(), name)
     return shlex.join((*command, *action.options(form), *override, *reason, *wait))
 
 

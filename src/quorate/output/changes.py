@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
-from quorate.model.base import LocalValue
+from quorate.model.base import LocalValue, replace
 from quorate.model.cluster.enrolment import AuditRecord
-from quorate.model.text.formatting import humanize_identifier
+from quorate.model.text.formatting import humanize_identifier, join_names, pluralize
 from quorate.output.incidents import incident_headline, incident_outcome
 from quorate.output.times import DisplayClock
 from quorate.schema.history import PastChange, PastChanges
@@ -65,6 +66,7 @@ _VERBS: Final = {
     "rebuild member": "rebuilt the etcd member of",
     "rebuild replica": "rebuilt a replica of",
     "register": "registered",
+    "reload": "reloaded",
     "remove dependency": "removed a dependency of",
     "rename": "renamed",
     "renew": "renewed the certificate of",
@@ -88,6 +90,9 @@ _VERBS: Final = {
     "upgrade level": "raised the functional level of",
 }
 
+_BATCH_PART: Final = re.compile(rf"(?P<verb>{'|'.join(sorted(_VERBS, key=len, reverse=True))}) \S+ (?P<name>.+)")
+MAX_NAMED_OBJECTS: Final = 4
+
 
 def _action_text(record: AuditRecord) -> str:
     verb, name = _VERBS.get(record.verb.replace("-", " "), f"ran {record.verb} on"), record.object_name or record.kind
@@ -98,15 +103,29 @@ def _action_text(record: AuditRecord) -> str:
     return verb.replace("{}", name) if "{}" in verb else f"{verb} {name}"
 
 
+def batch_text(record: AuditRecord) -> str:
+    """Describe a batch of changes, such as `added service web`.
+
+    Its `object_name` is a free title, and its `detail` lists each change as VERB KIND NAME.
+    """
+    if record.detail.startswith(f"create group {record.object_name},"):  # the title of `quorate add`
+        return f"added service {record.object_name}"
+    parts = [found for part in record.detail.split(", ") if (found := _BATCH_PART.fullmatch(part))]
+    if len({found["verb"] for found in parts}) != 1 or len(parts) != record.detail.count(", ") + 1:
+        return f"made {pluralize(record.detail.count(', ') + 1, 'change')}, titled {record.object_name!r}"
+    names = [found["name"] for found in parts]
+    listed = join_names(names) if len(names) <= MAX_NAMED_OBJECTS else pluralize(len(names), "object")
+    return _action_text(replace(record, verb=parts[0]["verb"], kind="", object_name=listed)).replace("  ", " ")
+
+
 def change_entry(clock: DisplayClock, change: PastChange) -> ActivityEntry:
     """Format an entry of the configuration history as one line."""
     record = change.record
     what = f"{record.author or 'The cluster'} {_action_text(record)}"
     if record.verb == "join":
         what = f"{record.object_name} joined the cluster"
-    if record.objects:  # a batch of changes has a title, such as `Create shop`
-        is_added = record.detail.startswith(f"create group {record.object_name},")  # the title of `quorate add`
-        what = f"{record.author}{' added' if is_added else ':'} {record.object_name}"
+    if record.objects:
+        what = f"{record.author} {batch_text(record)}"
     values = record.detail if record.verb.startswith(("set", "change")) else ""
     more = "; ".join(filter(None, (values, record.reason, change.result)))
     return ActivityEntry(clock.when(record.at), what, more or record.detail, f"/changes/{change.revision}")

@@ -23,6 +23,14 @@ class DisplayClock:
             self._zone = None
         self.now = now.astimezone(self._zone)
 
+    def parse_local(self, text: str) -> float:
+        """Return the Unix time of an ISO 8601 text, by default in the cluster's time zone. 0 if it is invalid."""
+        try:
+            found = dt.datetime.fromisoformat(text)
+            return (found if found.tzinfo else found.replace(tzinfo=self._zone)).timestamp()
+        except (ValueError, OverflowError):
+            return 0.0
+
     def date_and_time(self) -> str:
         """Return the current day and time, such as Thursday 17 December, 03:04."""
         return f"{self.now:%A} {self.now.day} {self.now:%B, %H:%M}"

@@ -51,6 +51,7 @@ from quorate.schema.nodes import (
     ConfirmPowerOffRequest,
     DrainRequest,
     EvictRequest,
+    NodeLoad,
     RebuildMemberRequest,
     ReplaceRequest,
     ResumeRequest,
@@ -153,6 +154,7 @@ REVERT_CHANGE: Final = change("POST", "/v1/history/{name}/revert", Role.ADMINIST
 LIST_NODES: Final = read("/v1/nodes", NodeList)
 SHOW_NODE: Final = read("/v1/nodes/{name}", NodeView, "all")
 EXPLAIN_NODE: Final = read("/v1/nodes/{name}/explanation", NodeExplanation)
+SHOW_NODE_LOAD: Final = read("/v1/nodes/{name}/load", NodeLoad, runs_on_named_node=True)
 CHANGE_NODE: Final = change("PATCH", "/v1/nodes/{name}", Role.ADMINISTRATOR, PropertyChange)
 PAUSE_NODE: Final = change("POST", "/v1/nodes/{name}/pause", Role.OPERATOR, NoInput)
 RESUME_NODE: Final = change("POST", "/v1/nodes/{name}/resume", Role.OPERATOR, ResumeRequest)
@@ -245,6 +247,7 @@ REMOVE_CHECKPOINT: Final = change("DELETE", "/v1/resources/{name}/checkpoints", 
 START_RESOURCE: Final = change("POST", "/v1/resources/{name}/start", Role.OPERATOR, NoInput, "ignore_locked")
 STOP_RESOURCE: Final = change("POST", "/v1/resources/{name}/stop", Role.OPERATOR, NoInput, "ignore_locked")
 RESTART_RESOURCE: Final = change("POST", "/v1/resources/{name}/restart", Role.OPERATOR, NoInput, "ignore_locked")
+RELOAD_RESOURCE: Final = change("POST", "/v1/resources/{name}/reload", Role.OPERATOR, NoInput, runs_on_named_node=True)
 FAIL_RESOURCE: Final = change("POST", "/v1/resources/{name}/fail", Role.OPERATOR, NoInput)
 SET_RESOURCE_MAINTENANCE: Final = change("POST", "/v1/resources/{name}/maintenance", Role.OPERATOR, MaintenanceRequest)
 # An administrator can already run any program on every node, so these checks reveal nothing new.

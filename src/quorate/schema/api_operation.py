@@ -155,7 +155,7 @@ def change(
     method: Method, path: str, role: Role, body_type: type[BodyT], *query: str, runs_on_named_node: bool = False
 ) -> ApiOperation[BodyT, ChangeResponse]:
     """Declare an operation that changes the cluster. It has a dry run, and a client can wait for its effect."""
-    # A forwarded request cannot be retried, because the node that executes it stops.
+    # A forwarded request cannot be retried, because its effect is not only in the cluster database.
     common = ("reason", "wait_s", "preview", "if_preview") if runs_on_named_node else WRITE_QUERY_PARAMETERS
     return ApiOperation(method, path, role, body_type, ChangeResponse, (*common, *query), runs_on_named_node)
 

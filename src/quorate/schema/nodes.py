@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Annotated
 
 from quorate.model.base import Value
-from quorate.model.formats import one_of
+from quorate.model.formats import UnixTime, one_of
 
 
 class DrainRequest(Value, frozen=True, kw_only=True):
@@ -50,3 +50,29 @@ class ReplaceRequest(Value, frozen=True, kw_only=True):
 
     confirms_off: bool = False
     """True if the caller has made sure that the old machine is off. Not needed if it was fenced or confirmed off."""
+
+
+class LoadSample(Value, frozen=True, kw_only=True):
+    """The load of a machine at one time."""
+
+    at_s: UnixTime
+    """When the sample was taken, by the clock of the machine."""
+    cpu_percent: float
+    """How busy all CPUs together were since the previous sample, from 0 to 100. Waiting for I/O counts as idle."""
+    memory_used_bytes: int
+    """The memory that is not available to new programs. Caches that the kernel can drop do not count."""
+    disks_used_bytes: dict[str, int] = {}
+    """The used space of each local file system, by mount point."""
+
+
+class NodeLoad(Value, frozen=True, kw_only=True):
+    """CPU, memory and disks of a node during the last hour. The samples are in memory, and a restart loses them."""
+
+    cpus: int = 0
+    """The number of logical CPUs."""
+    memory_bytes: int = 0
+    """The size of the memory."""
+    disks_bytes: dict[str, int] = {}
+    """The space of each local file system that users can fill, by mount point."""
+    samples: tuple[LoadSample, ...] = ()
+    """One sample for every 30 seconds, the oldest first."""

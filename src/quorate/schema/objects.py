@@ -113,6 +113,12 @@ class NodeView(Value, frozen=True, kw_only=True):
 
     The newest failure counts, and so do the failures within the hour before it.
     """
+    maintenance_until_s: UnixTime | None = None
+    """When the maintenance of this node ends or has expired. 0: it has no limit. None: there is none."""
+    blocks_failover: bool = False
+    """True if the node is down, and groups wait until it is fenced or confirmed to be off."""
+    has_fence_device: bool = False
+    """True if a tested fence device can power off the node."""
     capacity: dict[str, int] = {}
     """The capacity that the node offers to groups, such as memory."""
     free_capacity: dict[str, int] = {}
@@ -198,6 +204,8 @@ class ResourceView(Value, frozen=True, kw_only=True):
     """How long the last stop of the resource took, in milliseconds. 0 if unknown."""
     flags: dict[str, str] = {}
     """Notable conditions of the resource besides its state: each flag with its explanation."""
+    maintenance_until_s: UnixTime | None = None
+    """When the maintenance of this resource ends or has expired. 0: it has no limit. None: there is none."""
     depends_on: str = ""
     """What the resource depends on, as an expression of names with `and` and `or`. Empty if it depends on nothing."""
     starts_after: tuple[str, ...] = ()
@@ -295,6 +303,10 @@ class GroupView(Value, frozen=True, kw_only=True):
     """The time when the group was assigned to this owner, or empty if unknown."""
     moving_to: str = ""
     """The name of the node to which the group is moving. Empty if it is not moving."""
+    can_cancel_move: bool = False
+    """True if a requested move is queued, or is still stopping the group."""
+    maintenance_until_s: UnixTime | None = None
+    """When the maintenance of this group ends or has expired. 0: it has no limit. None: there is none."""
     assignment: int = 0
     """The number of the group's assignment, which increases with each new one and serves as a fencing token. 0 if there
     is none."""

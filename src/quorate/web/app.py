@@ -25,20 +25,24 @@ from quorate.output.changes import change_entry
 from quorate.output.checks import checks_table
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.incidents import incident_page as incident_text
+from quorate.output.possible_actions import ABSENT_NODE_STATES
 from quorate.output.render import plain_lines
 from quorate.runtime.routes import Route
 from quorate.schema import api
 from quorate.schema.api_operation import Query
 from quorate.schema.history import PastChanges
+from quorate.schema.nodes import NodeLoad
 from quorate.schema.objects import GroupView, ResourceView
 from quorate.schema.support import ResourceLog
 from quorate.web.change_pages import ChangePages
 from quorate.web.daemon_client import DaemonClient, RequestFailed, history_or_empty, response_or_none
+from quorate.web.database_pages import DatabasePages
 from quorate.web.dialogs import WAIT_BEFORE_REDIRECT_S, DialogHandler
 from quorate.web.health_pages import HealthPages
 from quorate.web.live import LiveUpdates
 from quorate.web.pages.dialog import undo_path
 from quorate.web.pages.groups import group_list_page, group_page, has_node_columns
+from quorate.web.pages.load import LoadGraph, load_graphs
 from quorate.web.pages.networks import networks_page
 from quorate.web.pages.nodes import node_page, node_rows
 from quorate.web.pages.overview import intentionally_stopped_groups, overview_page, problem_groups
@@ -55,6 +59,7 @@ from quorate.web.security import BodyLimitMiddleware, SecurityHeadersMiddleware,
 from quorate.web.setup_pages import SetupPages
 from quorate.web.sign_in_pages import SignInPages, session_token
 from quorate.web.status_cache import StatusCache
+from quorate.web.upkeep_pages import UpkeepPages
 from quorate.web.view_cache import ViewCache
 from quorate.web.wizards import WizardPages
 
@@ -85,6 +90,8 @@ class Console:
         self._change_pages = ChangePages(
             daemon, self._renderer, dialogs, WizardPages(daemon, dialogs, self._renderer.show)
         )
+        self._databases = DatabasePages(daemon, self._renderer, dialogs, self._live.changed)
+        self._upkeep = UpkeepPages(daemon, self._renderer)
         self._setup = SetupPages(daemon, self._renderer, self._change_pages)
 
     def app(self) -> Starlette:
@@ -96,6 +103,17 @@ class Console:
                 Route("/", self._page(self._overview)),
                 Route("/groups", self._page(self._groups)),
                 Route("/groups/{name}", self._page(self._group)),
+                Route("/groups/{name}/check", self._page(health.check_readiness, changes=True), methods=["POST"]),
+                *self._form("/groups/{name}/backups", self._databases.backups),
+                *self._dialog("/groups/{name}/use-restored-data", self._databases.use_restored_data),
+                Route("/readiness", self._page(self._upkeep.readiness)),
+                *self._form("/validation", self._upkeep.validation),
+                *self._form("/backups", self._upkeep.backups),
+                Route("/configuration", self._page(self._upkeep.configuration)),
+                *self._dialog("/configuration/edit", changing.edit_configuration),
+                *self._dialog("/checks/add", changing.set_check),
+                *self._dialog("/checks/{id}/change", changing.set_check),
+                *self._dialog("/checks/{id}/delete", changing.delete_check),
                 Route("/resources/{name}", self._page(self._resource)),
                 Route("/resources/{name}/log", self._page(self._log)),
                 Route("/users", self._page(setup.users)),
@@ -135,8 +153,7 @@ class Console:
                 Route("/keys", self._page(self._keys)),
                 Route("/live", self._page(self._follow)),
                 *self._dialog("/make/service", changing.service_wizard),
-                Route("/make/node", self._page(changing.add_node), methods=["GET"]),
-                Route("/make/node", self._page(changing.add_node, changes=True), methods=["POST"]),
+                *self._form("/make/node", changing.add_node),
                 *self._dialog("/make/quorum", changing.quorum_wizard),
                 *self._dialog("/make/quorum/{choice}", changing.quorum_wizard),
                 *self._dialog("/sessions/{id}/end", changing.end_session),
@@ -152,6 +169,11 @@ class Console:
                 Mount("/static", static),
             ],
             middleware=[Middleware(SecurityHeadersMiddleware), Middleware(BodyLimitMiddleware)],
+        )
+
+    def _form(self, path: str, page: Page) -> tuple[Route, Route]:
+        return Route(path, self._page(page), methods=["GET"]), Route(
+            path, self._page(page, changes=True), methods=["POST"]
         )
 
     def _dialog(self, path: str, handler: DialogPage) -> tuple[Route, Route]:
@@ -172,6 +194,7 @@ class Console:
         self._status.close()
         self._views.close()
         self._results.close()
+        self._databases.close()
         await self._live.stop()
 
     def _page(self, page: Page, *, changes: bool = False) -> Callable[[Request], Awaitable[Response]]:
@@ -246,7 +269,7 @@ class Console:
         month = await self._health.this_month(session, summary.me, group.name)
         readiness = await self._daemon.read(session, api.SHOW_READINESS(name))
         return self._renderer.show(
-            "group.html", session, summary, "groups", content=content, month=month, readiness=readiness
+            "group.html", session, summary, "groups", content=content, group=group, month=month, readiness=readiness
         )
 
     async def _resource(self, request: Request, session: str) -> Response:
@@ -309,7 +332,13 @@ class Console:
             self._daemon.history(session, limit=6, about=name),
         )
         content = node_page(summary, node, found, interfaces, devices, changes)
-        return self._renderer.show("node.html", session, summary, "nodes", content=content)
+        graphs = tuple[LoadGraph, ...]()
+        if node.state not in ABSENT_NODE_STATES:
+            with contextlib.suppress(RequestFailed):  # the node runs 1.x, or has just failed
+                graphs = load_graphs(
+                    await response_or_none(self._daemon.read(session, api.SHOW_NODE_LOAD(name))) or NodeLoad()
+                )
+        return self._renderer.show("node.html", session, summary, "nodes", content=content, graphs=graphs)
 
     async def _changes(self, request: Request, session: str) -> Response:
         asked = request.query_params

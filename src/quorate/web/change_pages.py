@@ -11,10 +11,12 @@ from urllib.parse import quote
 from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 
+from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem, error
 from quorate.schema import api
 from quorate.schema.api_operation import ApiOperation, NoInput
 from quorate.schema.changes import ChangeResponse
+from quorate.schema.configuration import ConfigurationRequest
 from quorate.schema.incidents import NewIncidentNote
 from quorate.schema.properties import PropertyView
 from quorate.schema.resource_types import TypeView
@@ -22,8 +24,10 @@ from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.dialogs import DialogHandler
 from quorate.web.pages.access import device_dialog, password_dialog
 from quorate.web.pages.alerts import change_receiver_dialog, new_receiver_dialog
+from quorate.web.pages.checks import check_dialog
 from quorate.web.pages.dialog import (
     Dialog,
+    FormField,
     action_dialog,
     bulk_action_dialog,
     cluster_dialog,
@@ -33,6 +37,7 @@ from quorate.web.pages.dialog import (
 from quorate.web.pages.drills import drill_dialog
 from quorate.web.pages.incidents import incident_page
 from quorate.web.pages.resource_dialogs import change_resource_dialog, new_resource_dialog
+from quorate.web.pages.settings import value_changes
 from quorate.web.renderer import Renderer
 from quorate.web.wizards import WizardPages
 
@@ -184,12 +189,50 @@ class ChangePages:
             request, session, form, "Delete fence device {}", api.DELETE_FENCE_DEVICE, argv, "/fencing"
         )
 
+    async def set_check(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the dialog that adds or changes a node check, or save the check."""
+        name = request.path_params.get("id", "")
+        current = await self._daemon.read(session, api.SHOW_CHECK(name)) if name else None
+        dialog = check_dialog(request.url.path, current, form)
+        return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
+
+    async def delete_check(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the dialog that deletes a node check, or delete the check."""
+        argv = ("node", "check", "delete")
+        return await self._removal_dialog(request, session, form, "Delete check {}", api.DELETE_CHECK, argv, "/nodes")
+
+    async def edit_configuration(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the differences between the cluster and the text of a configuration file, or apply the file."""
+        summary, problems = await self._renderer.summary(session), tuple[Problem, ...]()
+        text = form.get("text", "").replace("\r\n", "\n")
+        text = text if "text" in form else (await self._daemon.read(session, api.EXPORT_CONFIGURATION())).text
+        body, objects = ConfigurationRequest(text=text), tuple[ObjectChange, ...]()
+        try:
+            objects = (await self._daemon.read(session, api.COMPARE_CONFIGURATION(body=body))).objects
+        except RequestFailed as refused:
+            problems = refused.problems
+        dialog = Dialog(
+            "Apply the configuration file",
+            "",
+            api.APPLY_CONFIGURATION(body=body),
+            request.url.path,
+            "/configuration",
+            "quorate apply -f cluster.yaml",
+            "settings",
+            fields=(FormField("text", "Edit the file, or paste another one", text, is_long=True, lines=22),),
+            note="Objects that the file omits stay as they are.",
+            problems=problems,
+            differences=value_changes(objects),
+        )
+        return await self._dialogs.respond(session, summary, dialog, form)
+
     async def run_cluster_action(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or run an action on the whole cluster."""
-        dialog = cluster_dialog(request.url.path, request.path_params["verb"])
+        summary = await self._renderer.summary(session)
+        dialog = cluster_dialog(request.url.path, request.path_params["verb"], summary)
         if dialog is None:
             return self.not_found(request)
-        return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
+        return await self._dialogs.respond(session, summary, dialog, form)
 
     async def _removal_dialog(
         self,

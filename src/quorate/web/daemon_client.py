@@ -106,7 +106,7 @@ class DaemonClient:
         sent = HttpRequest(
             request.operation.method,
             DAEMON_URL + request.path,
-            timeout_s=REQUEST_TIMEOUT_S,
+            timeout_s=REQUEST_TIMEOUT_S if request.operation.method == "GET" else request.operation.timeout_s,
             max_bytes=MAX_RESPONSE_BYTES,
             query=request.query,
             headers=headers,

@@ -66,6 +66,16 @@ def draw_timeline_bar(phases: Sequence[tuple[str, float, float]], whole: float) 
     return Markup('<svg class="course" aria-hidden="true">{}</svg>').format(parts)
 
 
+def draw_area_graph(points: Sequence[tuple[float, float]], label: str) -> Markup:
+    """Draw a line with the area below it. Both coordinates of a point are between 0 and 1."""
+    corners = [(round(100 * x, 1), round(100 - 100 * y, 1)) for x, y in points]
+    line = "L".join(f"{x:g} {y:g}" for x, y in ((corners[0][0] - 1, corners[0][1]), *corners))
+    return Markup(
+        '<svg class="graph" viewBox="0 0 100 100" preserveAspectRatio="none" {}>'
+        '<path class="area" d="M{}V100H{:g}Z"/><path class="line" d="M{}"/></svg>'
+    ).format(_aria_attributes(label), line, corners[0][0] - 1, line)
+
+
 def draw_dependency_graph(lanes: Sequence[int], lines: Sequence[tuple[int, int]], signs: Sequence[str]) -> Markup:
     """Draw the dependency graph next to a table of resources, with one icon from `signs` per row.
 

@@ -19,6 +19,7 @@ from quorate.web.pages.alerts import alerts_page
 from quorate.web.pages.availability import AvailabilityRow, availability_page, availability_row
 from quorate.web.pages.drills import DRILL_DESCRIPTIONS, DRILL_SETTINGS_URL_SEGMENT, drills_page
 from quorate.web.pages.pagination import CURSOR_PARAMETER, page_links
+from quorate.web.pages.remedies import object_path
 from quorate.web.renderer import Renderer
 from quorate.web.results import FlashMessageStore, OperationResult
 from quorate.web.security import read_form
@@ -86,6 +87,19 @@ class HealthPages:
             return () if found.succeeded else (problem,)
 
         return await self._test(session, f"Test fence device {device}", run_test(), "/fencing")
+
+    async def check_readiness(self, request: Request, session: str) -> Response:
+        """Let the nodes check a group now. The result appears as a flash message, with the output of failed tests."""
+        group = request.path_params["name"]
+
+        async def check() -> tuple[Problem, ...]:
+            found = await self._daemon.read(session, api.CHECK_READINESS(group))
+            failed = ((node.node, one) for node in found.nodes for one in node.findings if one.result == "failed")
+            late = (f"{node} has not finished its check" for node in found.late)
+            lines = (*(f"{node}: {one.what}{one.output and f' ({one.output})'}" for node, one in failed), *late)
+            return tuple(error("readiness_check_failed", finding=line, group=group) for line in lines)
+
+        return await self._test(session, f"Check {group} on all nodes", check(), object_path("groups", group))
 
     async def _test(self, session: str, what: str, test: Awaitable[tuple[Problem, ...]], back: str) -> Response:
         async def run() -> ChangeResponse:

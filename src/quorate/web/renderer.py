@@ -8,8 +8,8 @@ import datetime as dt
 from starlette.responses import HTMLResponse, Response
 
 from quorate.model.text.formatting import capitalize_sentence, format_duration_ms, humanize_identifier, join_names
-from quorate.output.actions import menu_actions
 from quorate.output.cluster_summary import MAX_VOTERS_DRAWN_AS_DOTS, ClusterSummary, summarize
+from quorate.output.possible_actions import possible_actions
 from quorate.output.readiness import finding_text
 from quorate.output.replicas import backups_text, replica_state_label
 from quorate.output.times import DisplayClock, month_name
@@ -17,6 +17,9 @@ from quorate.schema import api
 from quorate.schema.previews import Forecast
 from quorate.web import drawing
 from quorate.web.daemon_client import DaemonClient
+from quorate.web.pages.dialog import without_forbidden_links
+from quorate.web.pages.groups import replica_actions
+from quorate.web.pages.nodes import update_progress
 from quorate.web.pages.remedies import parse_remedy
 from quorate.web.results import FlashMessageStore
 from quorate.web.security import csrf_token
@@ -47,7 +50,10 @@ class Renderer:
             tree=drawing.draw_dependency_graph,
             phase_bar=drawing.draw_timeline_bar,
             remedy_of=parse_remedy,
-            menu_actions=menu_actions,
+            possible_actions=possible_actions,
+            replica_actions=replica_actions,
+            update_progress=update_progress,
+            area_graph=drawing.draw_area_graph,
             MAX_DOTS=MAX_VOTERS_DRAWN_AS_DOTS,
         )
 
@@ -65,7 +71,10 @@ class Renderer:
     def show(self, template: str, session: str, summary: ClusterSummary, section: str, /, **values: object) -> Response:
         """Render a page in the layout. `section` is its menu section."""
         token, result = csrf_token(session), self._results.get(session)
-        return self.render(template, 200, summary=summary, section=section, csrf_token=token, result=result, **values)
+        page = self._templates.get_template(template).render(
+            summary=summary, section=section, csrf_token=token, result=result, **values
+        )
+        return HTMLResponse(without_forbidden_links(page, summary.me.role))
 
     def render(self, template: str, status: int, /, **values: object) -> Response:
         """Render a page without the layout."""

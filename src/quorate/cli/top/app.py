@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterable
+from datetime import UTC, datetime
+from operator import itemgetter
 from typing import ClassVar, Final
 
 from textual import on
@@ -30,14 +33,17 @@ from quorate.output.cluster_summary import (
     checks_indicator,
     risk_indicator,
 )
+from quorate.output.possible_actions import find_object, possible_actions
 from quorate.output.render import plain_lines
 from quorate.output.views import to_page
 from quorate.runtime.overriding import override
 from quorate.schema import api
 from quorate.schema.api_operation import ApiOperation, NoInput
 from quorate.schema.changes import ChangeResponse
+from quorate.schema.objects import GroupView, ResourceView
 
 DATA_AGE_REDRAW_INTERVAL_S: Final = 1.0
+LOG_LINES: Final = 100
 WIDE_LAYOUT_MIN_COLUMNS: Final = 120
 TALL_LAYOUT_MIN_LINES: Final = 30
 EXPLANATIONS: Final[dict[ObjectKind, ApiOperation[NoInput, Value]]] = {
@@ -48,12 +54,13 @@ EXPLANATIONS: Final[dict[ObjectKind, ApiOperation[NoInput, Value]]] = {
 KEY_HELP_TEXT: Final = """\
 ↑ ↓           select a row (also j and k)
 Tab           go to the nodes, or to the groups
-Enter         show the resources of a group, the groups of a node, or why a resource is in its state
+Enter         show a group's resources and replicas, a node's groups, or why a resource is in its state
 Esc           go back, or show all rows again
 Page up/down  scroll, also in the consequences of an act
 a             show what can be done with the selected object
 m             move the selected group
 e             explain the selected object
+l             show the log of the selected group or resource
 /             show only rows that contain a text
 ?             show this list
 q             end
@@ -95,6 +102,7 @@ class TopApp(App[None]):
         Binding("a", "act", "Actions"),
         Binding("m", "move", "Move"),
         Binding("e", "explain", "Explain"),
+        Binding("l", "log", "Log"),
         Binding("slash", "filter", "Filter", key_display="/"),
         Binding("question_mark", "keys", "Keys", key_display="?"),
         Binding("escape", "return", "Back"),
@@ -277,11 +285,44 @@ class TopApp(App[None]):
     async def action_act(self) -> None:
         """Open the action menu for the selected node, group or resource."""
         row = self.query_one(RowList).selected
-        if row is not None and row.kind is not None:
+        if row is not None and row.kind is not None and (verbs := self._possible_verbs(row.kind, row.name)):
             kind, name = row.kind, row.name
             await self.push_screen(
-                ActionMenu(kind, name), lambda verb: self._open_action_dialog(kind, name, verb or "")
+                ActionMenu(kind, name, verbs), lambda verb: self._open_action_dialog(kind, name, verb or "")
             )
+
+    def _possible_verbs(self, kind: ObjectKind, name: str) -> Collection[str]:
+        summary = self._feed.summary()
+        if summary is None or (found := find_object(summary.status, kind, name)) is None:
+            return ()
+        if not (verbs := possible_actions(found, summary)):
+            self.notify(f"The role {summary.me.role} cannot change anything.", markup=False)
+        return verbs
+
+    def action_log(self) -> None:
+        """Show the newest log lines of the selected resource, or of all resources of the selected group."""
+        row, summary = self.query_one(RowList).selected, self._feed.summary()
+        found = find_object(summary.status, row.kind, row.name) if summary and row and row.kind else None
+        if isinstance(found, GroupView | ResourceView):
+            resources = found.resources if isinstance(found, GroupView) else (found,)
+            self.run_worker(self._show_log(found.name, resources), exclusive=True, group="explain")
+
+    async def _show_log(self, name: str, resources: Iterable[ResourceView]) -> None:
+        lines = list[tuple[int, str]]()
+        try:
+            for one in resources:
+                log = await self._cluster.call(api.READ_RESOURCE_LOG(one.full_name, limit=LOG_LINES))
+                lines += (
+                    (
+                        line.at_us,
+                        f"{datetime.fromtimestamp(line.at_us / 1e6, UTC):%T} {line.node} {one.name}: {line.text}",
+                    )
+                    for line in log.lines
+                )
+            text = "\n".join(printable_text(line) for _, line in sorted(lines, key=itemgetter(0))[-LOG_LINES:][::-1])
+        except (CallFailed, Refused) as failure:
+            text = "\n".join(format_dialog_problem(one).plain for one in failure.problems)
+        await self.push_screen(TextDialog(f"Log of {name}, the newest line first (UTC)", text or "There are no lines."))
 
     def action_move(self) -> None:
         """Open the dialog that moves the selected group."""

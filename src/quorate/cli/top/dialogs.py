@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import textwrap
+from collections.abc import Iterable
 from typing import ClassVar, Final, TypeVar
 
 from textual import on
@@ -19,7 +20,7 @@ from quorate.cli.top.rows import STATE_ICONS
 from quorate.client import AsyncCluster, CallFailed
 from quorate.model.problems import Problem, Refused
 from quorate.model.text.formatting import printable_text
-from quorate.output.actions import ACTIONS, ActionEffects, ObjectKind, action_effects, command_line, menu_actions
+from quorate.output.actions import ACTIONS, ActionEffects, ObjectKind, action_effects, command_line
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse
 
@@ -84,9 +85,9 @@ class ActionMenu(Dialog[str]):
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,a,q", "close")]
 
-    def __init__(self, kind: ObjectKind, name: str) -> None:
+    def __init__(self, kind: ObjectKind, name: str, verbs: Iterable[str]) -> None:
         super().__init__()
-        self._kind, self._object = kind, name
+        self._kind, self._object, self._verbs = kind, name, tuple(verbs)
 
     @override
     def compose(self) -> ComposeResult:
@@ -96,7 +97,7 @@ class ActionMenu(Dialog[str]):
             yield OptionList(
                 *(
                     Option(Content(f"{action.title.replace('{}', self._object)}…"), verb)
-                    for verb, _ in menu_actions(self._kind)
+                    for verb in self._verbs
                     # An irreversible action needs the typed name, for which this dialog does not ask.
                     if not (action := ACTIONS[self._kind, verb]).is_irreversible
                 ),

@@ -23,7 +23,8 @@ from quorate.output.cluster_summary import (
     node_loss_forecasts,
 )
 from quorate.output.instances import is_group_on_node, location_text
-from quorate.schema.objects import GroupView, NodeView, ResourceView
+from quorate.output.replicas import lag_text, replica_notes_text, replica_state_label
+from quorate.schema.objects import GroupView, NodeView, ReplicaView, ResourceView
 
 STATE_ICONS: Final = {
     "on": ("●", "$success"),
@@ -72,10 +73,14 @@ def build_rows(summary: ClusterSummary, scope: ViewScope, text: str) -> tuple[Ro
     """Return the table rows for the cluster, a node or a group, filtered to those that contain `text`."""
     status, wanted = summary.status, text.casefold()
     if scope.kind == "groups":
-        resources = next((group.resources for group in status.groups if group.name == scope.name), ())
+        opened = next((group for group in status.groups if group.name == scope.name), None)
+        resources = opened.resources if opened else ()
         found = [
             (_heading("resource", "state", "type", "since", "reason"), [_resource(summary, one) for one in resources])
         ]
+        if opened and opened.replication:
+            replicas = [_replica(one) for one in opened.replication.replicas]
+            found.append((_heading("replica on", "state", "behind", "", "note"), replicas))
     elif scope.kind == "nodes":
         found = [_groups(summary, (group for group in status.groups if is_group_on_node(group, scope.name)))]
     else:
@@ -158,6 +163,14 @@ def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: li
     )
     place = f" on {group.owner or location_text(group)}" if location_text(group) else ""
     return Row(cells, "groups", group.name, _sentences(f"{group.name}: {sign[1]}{place}", more))
+
+
+def _replica(replica: ReplicaView) -> Row:
+    icon = {"primary": "on", "complete": "on", "asynchronous": "on", "catching_up": "half", "node_down": "down"}
+    state, note = replica_state_label(replica.role), printable_text(replica_notes_text(replica))
+    sign = build_state_cell((icon.get(replica.role, "risk"), state))
+    cells = (Cell(printable_text(replica.node)), sign, Cell(lag_text(replica)), Cell(""), Cell(note))
+    return Row(cells, "nodes", replica.node, _sentences(f"The replica on {replica.node}: {state}", note))
 
 
 def _sentences(state: str, more: str) -> str:

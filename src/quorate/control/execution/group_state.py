@@ -197,3 +197,10 @@ def is_in_desired_state(view: ClusterView, group: str) -> bool:
         if not should_be_online(resource, intent) and known.state not in STOPPED_STATES:
             return False
     return True
+
+
+def can_cancel_move(view: ClusterView, group: str) -> bool:
+    """Return True if a requested move of the group is queued, or is still stopping the group."""
+    assignment = get_group_assignment(view, group)
+    is_stopping = assignment is not None and assignment.phase == "stop" and assignment.cause == "moved"
+    return view.intent(group).move is not None or is_stopping

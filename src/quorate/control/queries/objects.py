@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import assert_never
 
 from quorate.control.execution.group_state import (
+    can_cancel_move,
     display_status,
     get_group_assignment,
     state_of_group,
@@ -33,7 +34,8 @@ from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.health_check import describe_check_state
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.failover_limits import failovers_since_reset
-from quorate.core.fencing.required_proof import required_proof_level
+from quorate.core.fencing.required_proof import groups_needing_fencing, required_proof_level
+from quorate.core.fencing.targets import fence_levels
 from quorate.core.membership.admission_rules import is_quarantine_overridden
 from quorate.core.membership.quarantine import node_failure_history, quarantine_of
 from quorate.core.membership.versions import reported_software
@@ -45,6 +47,7 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, to_property_values
 from quorate.model.problems import Problem, Refused
 from quorate.model.resources.dependency import format_dependency
+from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue, format_property_value
 from quorate.model.resources.workload import Reason, ResourceSpec, display_state, should_be_online
@@ -159,6 +162,9 @@ def to_node_view(context: ReadContext, node: int, *, with_defaults: bool = False
         installed_etcd=reported_software(view, node).etcd.installed,
         quarantined_until=format_rfc3339(kept_out.until_s) if kept_out is not None else "",
         failures=len(node_failure_history(view, node).failures),
+        maintenance_until_s=_until_s(view.node_intent(node).maintenance),
+        blocks_failover=down and bool(groups_needing_fencing(view, node)),
+        has_fence_device=bool(fence_levels(view, node)),
         capacity=spec.capacity,
         free_capacity={name: amount - used.get(name, 0) for name, amount in spec.capacity.items()},
         processes=dict(context.processes()) if node == context.node else {},
@@ -166,6 +172,10 @@ def to_node_view(context: ReadContext, node: int, *, with_defaults: bool = False
             NODE_PROPERTIES, to_property_values(spec, NODE_PROPERTIES), with_defaults=with_defaults
         ),
     )
+
+
+def _until_s(maintenance: Maintenance | None) -> float | None:
+    return maintenance.until_s if maintenance is not None else None
 
 
 def to_resource_view(view: ClusterView, spec: ResourceSpec) -> ResourceView:
@@ -207,6 +217,7 @@ def to_resource_view(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         start_ms=status.start_ms,
         stop_ms=status.stop_ms,
         flags=resource_flags(view, spec),
+        maintenance_until_s=_until_s(view.intent(spec.group).resource_maintenance.get(spec.id)),
         starts_after=tuple(sorted(members[entry].name for entry in spec.starts_after if entry in members)),
         depends_on=format_dependency(spec.depends_on, lambda entry: members[entry].name if entry in members else entry),
         possible_owners=tuple(node_name(view, node) for node in spec.possible_owners),
@@ -249,6 +260,8 @@ def to_group_view(view: ClusterView, group: str, *, with_defaults: bool = False)
         owner=node_name(view, assignment.owner) if assignment else "",
         since=format_rfc3339(assignment.at_s) if assignment and assignment.at_s else "",
         moving_to=node_name(view, assignment.to) if assignment and leaving else "",
+        can_cancel_move=can_cancel_move(view, group),
+        maintenance_until_s=_until_s(view.intent(group).maintenance),
         assignment=assignment.number if assignment else 0,
         cause=describe_assignment_cause(assignment.cause) if assignment else "",
         reasons=tuple(reason.text for reason in reasons),

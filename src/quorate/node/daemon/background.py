@@ -48,6 +48,7 @@ from quorate.node.tasks.monitoring.checks import NodeCheckTask
 from quorate.node.tasks.monitoring.disk_space import DiskSpaceTask
 from quorate.node.tasks.monitoring.incidents import IncidentTask
 from quorate.node.tasks.monitoring.local_alerts import LocalAlertTask
+from quorate.node.tasks.monitoring.machine_load import sample_load
 from quorate.node.tasks.monitoring.metrics_endpoint import MetricsEndpointTask
 from quorate.node.tasks.monitoring.monitor_heartbeats import MonitorHeartbeatTask
 from quorate.node.tasks.monitoring.peer_reachability import PeerReachabilityTask
@@ -211,6 +212,7 @@ class BackgroundTasks:
             "list of servers": self.servers.save,
             "compaction": self.compaction.run,
             "disk space": self.disk_space.run,
+            "machine load": lambda: sample_load(context),
             "peer reachability": self.peer_reachability.run,
             "retention": self.retention.run,
             "incidents": self.incidents.run,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -39,6 +40,8 @@ MOVE_BACK_ACTION: Final = "move-back"
 SETTING_FIELD_PREFIX: Final = "set:"
 """Name prefix of the form fields for a resource type's properties, which can have any name."""
 
+_DIALOG_LINK: Final = re.compile(r'<a [^>]*?href="(?P<path>/[^"?]*)[^"]*"[^>]* data-dialog\b[^>]*>.*?</a>')
+
 
 class FormField(LocalValue):
     """One field of a dialog: a drop-down list if it has `values`, otherwise a text input."""
@@ -55,6 +58,8 @@ class FormField(LocalValue):
     """True if the browser must mask the input."""
     is_long: bool = False
     """True if the input needs the full width, like a command."""
+    lines: int = 1
+    """The height of a text input."""
     section: str = ""
     """The heading under which the field appears. Consecutive fields can share one."""
 
@@ -96,6 +101,9 @@ class Dialog(LocalValue):
     undoes: tuple[ValueChanges, ...] = ()
     """For a revert dialog, the old and new values of the change that is being reverted."""
 
+    differences: tuple[ValueChanges, ...] = ()
+    """The values that the change sets, if the form does not show them."""
+
     @property
     def role(self) -> str:
         """Return the name of the role that the change needs."""
@@ -105,6 +113,20 @@ class Dialog(LocalValue):
     def full_title(self) -> str:
         """Return the title with the object's name filled in."""
         return self.title.replace("{}", self.name)
+
+
+def without_forbidden_links(page: str, role: str) -> str:
+    """Remove the links to dialogs whose change the role may not make. One place does that for all templates."""
+    return _DIALOG_LINK.sub(lambda link: link[0] if Role[role.upper()] >= _role_for(link["path"]) else "", page)
+
+
+def _role_for(path: str) -> Role:
+    first, verb = path.split("/")[1], path.rpartition("/")[2]
+    if action := next((one for key, one in ACTIONS.items() if key == (first.replace("several", "groups"), verb)), None):
+        return action.role
+    if (first == "cluster" and verb != "confirm-old-cluster-off") or verb == MOVE_BACK_ACTION:
+        return Role.OPERATOR
+    return Role.VIEWER if first in {"keys", "configuration"} else Role.ADMINISTRATOR
 
 
 def action_dialog(here: str, kind: str, name: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
@@ -262,8 +284,20 @@ def setting_field(kind: str, known: PropertyView, text: str) -> FormField:
     )
 
 
-def cluster_dialog(here: str, verb: str) -> Dialog | None:
+def cluster_dialog(here: str, verb: str, summary: ClusterSummary) -> Dialog | None:
     """Return the dialog for a cluster-wide action, or None if there is no such action."""
+    if verb == "confirm-old-cluster-off":
+        return Dialog(
+            "Confirm that the old machines are off",
+            "",
+            api.CONFIRM_OLD_CLUSTER_OFF(),
+            here,
+            "/",
+            "quorate node confirm-off --old-cluster",
+            "overview",
+            note="The groups start here. If an old machine still runs, they run twice, and data can be destroyed.",
+            typed_name=summary.status.name,
+        )
     known = {
         "resume-failover": ("Resume failover", "quorate cluster resume-failover", api.RESUME_FAILOVER()),
         "end-maintenance": (
@@ -272,6 +306,9 @@ def cluster_dialog(here: str, verb: str) -> Dialog | None:
             api.SET_CLUSTER_MAINTENANCE(body=MaintenanceRequest(on=False)),
         ),
     }
+    if (update := summary.status.rolling_update) is not None:
+        command = f"quorate cluster operations --cancel {update.id}"
+        known["cancel-update"] = ("Cancel the rolling update", command, api.CANCEL_OPERATION(update.id))
     if verb not in known:
         return None
     title, command, request = known[verb]

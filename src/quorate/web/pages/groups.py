@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from graphlib import TopologicalSorter
 from typing import Final
+from urllib.parse import quote
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.properties import PropertyValue
@@ -32,6 +33,7 @@ from quorate.schema.objects import (
     NodeView,
     PlacementOptionsList,
     ReplicationView,
+    ReplicaView,
     ResourceView,
 )
 from quorate.web.pages.pagination import MAX_ROWS_PER_PAGE
@@ -198,7 +200,6 @@ class GroupPage(LocalValue):
     since: str
     is_wanted: bool
     """True if the desired state is online."""
-    is_running: bool
     problem_panel: ProblemPanel | None
     headline: str
     """Empty if the problem panel shows the headline, or if it may be stale."""
@@ -242,7 +243,6 @@ def group_page(
         owner=group.owner,
         since=summary.clock.when(group.since) if group.since else "",
         is_wanted=group.desired_state == "online",
-        is_running=group.state == "online",
         problem_panel=trouble,
         headline="" if is_told or summary.is_stale else found.headline,
         why=found.why_here if is_told else (*found.why_not_running, *found.why_here, *found.waits_for, *found.due_now),
@@ -320,3 +320,16 @@ def _placement_settings(group: GroupView, nodes: int) -> tuple[tuple[str, str], 
     maximum = nodes - 1 if threshold == UINT32_MAX else threshold
     shown.append(("Failovers", f"{group.failovers} of {maximum} within {group.properties.get('failover_period_h')} h"))
     return tuple(shown)
+
+
+def replica_actions(group: GroupView, replica: ReplicaView) -> list[tuple[str, str]]:
+    """Return the label and the relative link of each action that can succeed on a replica."""
+    is_running = group.replication is not None and any(one.role == "primary" for one in group.replication.replicas)
+    if not is_running or replica.role in {"primary", "node_down"}:
+        return []
+    node, is_in_sync = quote(replica.node), replica.role in {"complete", "asynchronous"}
+    return [
+        *([("Switch over", f"move?to={node}")] if is_in_sync else []),
+        *([("Restart", f"restart-replica?node={node}")] if replica.role != "incomplete" else []),
+        ("Rebuild", f"rebuild-replica?node={node}"),
+    ]

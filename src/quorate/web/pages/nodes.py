@@ -17,6 +17,12 @@ from quorate.schema.previews import FailureImpactView
 from quorate.web.pages.problem_panel import ProblemPanel, node_panel
 
 MAX_LISTED_GROUPS: Final = 5
+_UPDATE_STEPS: Final = {
+    "wait": "waits until the cluster can do without it",
+    "install": "drains and installs",
+    "restart": "restarts",
+    "resume": "takes its groups back",
+}
 
 
 class NodeRow(LocalValue):
@@ -138,4 +144,33 @@ def node_page(
         history=tuple(
             recent_activity(summary.clock, changes, tuple(one for one in summary.incidents if node.name in one.nodes))
         ),
+    )
+
+
+class UpdateSummary(LocalValue):
+    """The progress of a rolling update."""
+
+    headline: str
+    problem: str
+    """Why it has stopped. Empty while it runs."""
+    nodes: tuple[tuple[str, str, str], ...]
+    """The name, icon and step of each node, in the order of the update."""
+
+
+def update_progress(summary: ClusterSummary) -> UpdateSummary | None:
+    """Return the progress of the rolling update that is open, or None if there is none."""
+    if (update := summary.status.rolling_update) is None:
+        return None
+    progress, names = update.progress, {node.number: node.name for node in summary.status.nodes}
+    current = f"{_UPDATE_STEPS[progress.step]}, since {summary.clock.when(update.since)}"
+    nodes = (
+        *((node, "on", "is updated") for node in progress.done),
+        *((node, "risk" if progress.problem else "half", current) for node in progress.remaining[:1]),
+        *((node, "off", "follows") for node in progress.remaining[1:]),
+    )
+    state = "has stopped" if progress.problem else "is running"
+    return UpdateSummary(
+        f"The rolling update by {update.author} {state}: {len(progress.done)} of {len(nodes)} nodes are done.",
+        progress.problem,
+        tuple((names[node], icon, words) for node, icon, words in nodes if node in names),
     )

@@ -21,6 +21,7 @@ VERB_ALIASES: Final = {
 }
 SEARCHABLE_PAGES: Final = frozenset(
     {"alerts", "availability", "changes", "drills", "fencing", "incidents", "networks", "quorum", "settings", "users"}
+    | {"backups", "configuration", "readiness", "validation"}
 )
 
 

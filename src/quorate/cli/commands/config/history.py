@@ -10,6 +10,7 @@ from quorate.model.history.changes import PastChangeView, RevertRequest
 from quorate.model.problems import warning
 from quorate.model.text.formatting import format_duration_ms, humanize_identifier, pluralize
 from quorate.output.changed_objects import changed_object_sections
+from quorate.output.changes import batch_text
 from quorate.output.page import Page, Section, Table
 from quorate.schema import api
 from quorate.schema.history import PastChange
@@ -61,7 +62,7 @@ def list_changes(session: Session, limit: int, about: str) -> None:
 
 def _row(change: PastChange) -> tuple[str, ...]:
     record = change.record
-    what = f"{record.verb} {record.kind} {record.object_name}".strip()
+    what = batch_text(record) if record.objects else f"{record.verb} {record.kind} {record.object_name}".strip()
     return (str(change.revision), record.at, record.author, what, change.result or record.detail, record.reason)
 
 
