@@ -31,6 +31,7 @@ nav:
       - howto/services.md
       - howto/copies.md
       - howto/containers.md
+      - howto/compose.md
       - howto/virtual-machines.md
       - howto/scheduled-jobs.md
       - howto/node-values.md
@@ -68,6 +69,7 @@ nav:
       - howto/proxy.md
       - howto/back-up.md
       - howto/rebuild-a-cluster.md
+      - howto/second-site.md
       - howto/upgrade.md
       - howto/remove-a-node.md
   - Monitoring and troubleshooting:

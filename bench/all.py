@@ -72,6 +72,7 @@ BENCHMARKS: Final = (
     Benchmark("cli"),
     Benchmark("placement_speed"),
     Benchmark("copies"),
+    Benchmark("day_two"),
     Benchmark("status_speed"),
     Benchmark("sim_speed"),
     Benchmark("many_nodes", profiles=("fast",), quick="--nodes 16"),

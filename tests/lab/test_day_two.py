@@ -1,6 +1,7 @@
-"""One story by the pages: add a node, replace a dead one, lose the cluster, and rebuild it.
+"""One story by the pages: patch and reboot twice, add a node, replace a dead one, lose the cluster, and rebuild it.
 
-The cluster runs nginx, a cloned HAProxy and PostgreSQL. A writer and Prometheus run on a machine outside of it.
+The machines have the real package, and the cluster runs nginx, a cloned HAProxy and PostgreSQL. A writer and
+Prometheus run outside of it. `bench/day_two.py` measures the gaps.
 """
 
 from __future__ import annotations
@@ -9,13 +10,23 @@ import contextlib
 import json
 import re
 import shlex
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.built_packages import execute
+from real_nodes.built_packages import build_package, execute, install
+from real_nodes.day_two import (
+    TIMEOUT_S,
+    is_served,
+    of_page,
+    patch_and_reboot,
+    power_switch,
+    replicas_in_sync,
+    run,
+    set_up,
+    sql,
+    writer,
+)
 from real_nodes.made_labs import quorate, shown, voters_up, with_systemd
-from real_nodes.ssh_servers import allow_logins
 from real_nodes.under_watch import until
 from servers.prometheus import job_of_the_page
 
@@ -28,61 +39,15 @@ pytestmark = [
     pytest.mark.soak,
     pytest.mark.root,
     pytest.mark.etcd,
-    pytest.mark.timeout(900),
+    pytest.mark.timeout(1800),
     pytest.mark.needs("systemd", "ssh", "nginx", "haproxy", "postgresql", "pgbackrest", "prometheus", "curl"),
 ]
 
-PAGES = Path(__file__).parents[2] / "docs/howto"
-TIMEOUT_S = 180.0
 NEW, MONITOR = 5, 6
-WEB, DATABASE, PROXY = "10.77.9.100", "10.77.9.101", "10.77.9.102"
-FRONT_END = "frontend web\n  bind :8080\n  http-request return status 200 content-type text/plain string proxy\n"
-SETUP = f"""
-cluster create alpha root@n1 root@n2 root@n3 --client-network front=10.77.9.0/24 --yes
-cluster set lease_ms=12000
-node set n3 labels=gpu
-fence create ipmi-n3 --agent {FENCE_AGENT_NAME} --node n3=node3
-add web --unit nginx --address {WEB}/24 --preferred n3,n2
-add proxy --unit haproxy --instances all --address {PROXY}/24
-add db --postgresql --address {DATABASE}/24 --preferred n2 backup_options=repo1-path={SHARED}/backups
-"""
-
-
-def run(lab: Lab, command: str, *, on: int = 1, typed: str = "", status: int = 0) -> str:
-    """Run a command line as a person would, and print the whole screen."""
-    line = f"printf %s {shlex.quote(typed)} | {command} 2>&1"
-    done = backends.run(lab.backend, lab.machine(on), ("sh", "-c", line), timeout_s=600.0, capture=True)
-    print(f"$ {command}\n{done.stdout}")
-    assert done.returncode == status, done.stdout
-    return done.stdout
-
-
-def of_page(page: str, start: str) -> str:
-    """Return the command of a page that begins with these words."""
-    found = re.search(rf"^ +(quorate {re.escape(start)}.*)$", (PAGES / page).read_text(), re.MULTILINE)
-    assert found is not None, start
-    return found[1]
 
 
 def codes(lab: Lab) -> set[str]:
     return {one["code"] for one in shown(lab, "status").get("problems", [{"code": "no status"}])}
-
-
-def sql(lab: Lab, statement: str) -> str:
-    owner = int(shown(lab, "group", "show", "db")["owner"].removeprefix("n"))
-    machine = NEW if owner == 3 else owner
-    login = "runuser -u postgres -- psql -Atq"
-    return execute(lab, machine, f"cd /; {login} -c {shlex.quote(statement)}").strip()
-
-
-def replicas_in_sync(lab: Lab) -> set[str]:
-    replicas = (shown(lab, "group", "show", "db").get("replication") or {}).get("replicas", ())
-    return {one["node"] for one in replicas if one["role"] in {"primary", "complete"}}
-
-
-def is_served(lab: Lab) -> bool:
-    both = f"curl -sfm 2 -o /dev/null http://{WEB}/ && curl -sfm 2 -o /dev/null http://{PROXY}:8080/"
-    return backends.run(lab.backend, lab.machine("client"), ("sh", "-c", both)).returncode == 0
 
 
 def give_files_to_prometheus(lab: Lab) -> None:
@@ -108,29 +73,37 @@ def until_scraped(lab: Lab, *machines: int) -> None:
     until("no new file is needed", lambda: not any(code.startswith("scraper_") for code in codes(lab)), TIMEOUT_S)
 
 
-@pytest.fixture(scope="module")
-def lab() -> Iterator[Lab]:
-    with with_systemd("day-two", MONITOR) as made:
-        allow_logins(made, 1)
-        execute(made, 1, f"sed -i 's/ n{NEW}$/& new/' /etc/hosts; install -d -o postgres {SHARED}/backups")
-        for machine in range(1, MONITOR):
-            execute(made, machine, f"mkdir -p /var/log/nginx; printf '{FRONT_END}' >>/etc/haproxy/haproxy.cfg")
-        for command in SETUP.strip().splitlines():
-            run(made, f"quorate {command}")
-        give_files_to_prometheus(made)
-        settings = f"global: {{scrape_interval: 2s}}\n{job_of_the_page()}"
-        execute(made, MONITOR, f"printf %s {shlex.quote(settings)} >/etc/prometheus/prometheus.yml")
-        execute(
-            made,
-            MONITOR,
-            "systemd-run --working-directory=/tmp prometheus --config.file=/etc/prometheus/prometheus.yml",
-        )
-        until_scraped(made, 1, 2, 3)
-        sql(made, "CREATE TABLE orders AS SELECT generate_series(1, 1000) AS id")
-        yield made
+def add_fence_device_and_prometheus(lab: Lab) -> None:
+    execute(lab, 1, f"sed -i 's/ n{NEW}$/& new/' /etc/hosts")
+    run(lab, "quorate node set n3 labels=gpu")
+    run(lab, f"quorate fence create ipmi-n3 --agent {FENCE_AGENT_NAME} --node n3=node3")
+    give_files_to_prometheus(lab)
+    settings = f"global: {{scrape_interval: 2s}}\n{job_of_the_page()}"
+    execute(lab, MONITOR, f"printf %s {shlex.quote(settings)} >/etc/prometheus/prometheus.yml")
+    execute(
+        lab,
+        MONITOR,
+        "systemd-run --working-directory=/tmp prometheus --config.file=/etc/prometheus/prometheus.yml",
+    )
+    until_scraped(lab, 1, 2, 3)
+    sql(lab, "CREATE TABLE orders AS SELECT generate_series(1, 1000) AS id")
 
 
-def test_all_obstacles_are_listed_before_the_first_step(lab: Lab) -> None:
+def patch_from_a_node_and_from_a_laptop(lab: Lab, package: Path) -> None:
+    execute(lab, 1, f"cd /root; tar -cf {SHARED}/home.tar .ssh .config")
+    execute(lab, MONITOR, f"cd /root; tar -xf {SHARED}/home.tar")
+    with writer(lab):
+        patch_and_reboot(lab, package, on=1)
+        patch_and_reboot(lab, package, on=MONITOR)
+        run(lab, "quorate group restart proxy")
+    assert {one["version"] for one in shown(lab, "node", "list")["nodes"]} == {"0.2"}
+    assert (shown(lab, "incident", "list")["incidents"], is_served(lab)) == ([], True)
+    until_scraped(lab, 1, 2, 3)
+    for machine in (4, NEW):
+        install(lab, machine, package)
+
+
+def give_wrong_input(lab: Lab) -> None:
     before = shown(lab, "history", "list")["changes"]
     assert "Could not resolve hostname" in run(lab, "quorate node add root@nowhere", status=2)
     assert "there is already" in run(lab, "quorate node add root@n4 --node-name n2", status=2)
@@ -141,24 +114,30 @@ def test_all_obstacles_are_listed_before_the_first_step(lab: Lab) -> None:
     assert shown(lab, "history", "list")["changes"] == before
 
 
-def test_node_is_added_and_an_interrupted_command_continues(lab: Lab) -> None:
+def add_node_with_an_interruption(lab: Lab) -> None:
     add = of_page("remove-a-node.md", "node add")
-    execute(lab, 4, "systemctl mask quorate --runtime; mv /etc/systemd/system/quorate.service /root || :")
-    assert "continues from here" in run(lab, add, status=1)
-    execute(lab, 4, "systemctl unmask quorate --runtime; mv /root/quorate.service /etc/systemd/system || :")
-    assert "n4 is up" in run(lab, add)
+    with writer(lab):
+        execute(lab, 4, "systemctl mask quorate --runtime; mv /etc/systemd/system/quorate.service /root || :")
+        assert "continues from here" in run(lab, add, status=1)
+        execute(lab, 4, "systemctl unmask quorate --runtime; mv /root/quorate.service /etc/systemd/system || :")
+        assert "n4 is up" in run(lab, add)
     until("the status asks for new files", lambda: "scraper_lacks_node" in codes(lab), TIMEOUT_S)
     give_files_to_prometheus(lab)
     until_scraped(lab, 1, 2, 3, 4)
     assert shown(lab, "incident", "list")["incidents"] == []
 
 
-def test_dead_node_is_replaced_and_prometheus_misses_no_scrape_of_the_others(lab: Lab) -> None:
+def replace_dead_node(lab: Lab) -> None:
     configuration = run(lab, "quorate config export")
-    lab.power_off(3)
-    until("n3 is fenced", lambda: shown(lab, "group", "show", "web").get("owner") == "n2" and is_served(lab), TIMEOUT_S)
     replace = of_page("remove-a-node.md", "node replace")
-    said = run(lab, f"env SUDO_USER=ann {replace}", typed="n3\n")
+    with writer(lab):
+        lab.power_off(3)
+        until(
+            "n3 is fenced",
+            lambda: shown(lab, "group", "show", "web").get("owner") == "n2" and is_served(lab),
+            TIMEOUT_S,
+        )
+        said = run(lab, f"env SUDO_USER=ann {replace}", typed="n3\n")
     assert ("fence_device_untested" in said, "scraper_trusts_evicted_node" in said) == (True, True)
     assert run(lab, "quorate config export") == configuration
     assert "ann (sudo)" in run(lab, "quorate history list")
@@ -176,7 +155,7 @@ def test_dead_node_is_replaced_and_prometheus_misses_no_scrape_of_the_others(lab
     assert (is_served(lab), "fence_device_untested" in codes(lab)) == (True, False)
 
 
-def test_lost_cluster_is_rebuilt_and_starts_nothing_before_the_confirmation(lab: Lab) -> None:
+def rebuild_lost_cluster(lab: Lab) -> None:
     run(lab, "quorate postgresql backup db")
     sql(lab, "INSERT INTO orders VALUES (1001)")
     run(lab, "quorate postgresql backup db")
@@ -187,10 +166,8 @@ def test_lost_cluster_is_rebuilt_and_starts_nothing_before_the_confirmation(lab:
         execute(lab, machine, "systemctl disable quorate; sync")
         lab.power_off(machine)
     for machine in (1, 2, NEW):
-        lab.power_on(machine, None)
-        execute(
-            lab, machine, "rm -rf /var/lib/quorate/* /var/lib/postgresql/quorate /root/.config; systemctl start ssh"
-        )
+        lab.power_on(machine)
+        execute(lab, machine, "rm -rf /var/lib/quorate/* /var/lib/postgresql/quorate /root/.config")
 
     create = of_page("rebuild-a-cluster.md", "cluster create").replace("root@n3", f"root@n{NEW}")
     create = create.replace("alpha.tar --passphrase", "/root/alpha.tar --passphrase-file /root/phrase")
@@ -204,6 +181,18 @@ def test_lost_cluster_is_rebuilt_and_starts_nothing_before_the_confirmation(lab:
     run(lab, of_page("rebuild-a-cluster.md", "node confirm-off"), typed="alpha\n")
     until("clients are served", lambda: is_served(lab), TIMEOUT_S)
     run(lab, of_page("rebuild-a-cluster.md", "postgresql restore"), typed="db\n")
-    run(lab, of_page("rebuild-a-cluster.md", "postgresql backup"))
+    run(lab, of_page("rebuild-a-cluster.md", "postgresql backup"), typed="db\n")
     run(lab, "quorate status")
     assert sql(lab, "SELECT count(*) FROM orders") == "1001"
+
+
+def test_day_two(tmp_path: Path) -> None:
+    first, second = build_package(tmp_path, "0.1"), build_package(tmp_path, "0.2")
+    with with_systemd("day-two", MONITOR) as lab, power_switch(lab):
+        set_up(lab, first)
+        add_fence_device_and_prometheus(lab)
+        patch_from_a_node_and_from_a_laptop(lab, second)
+        give_wrong_input(lab)
+        add_node_with_an_interruption(lab)
+        replace_dead_node(lab)
+        rebuild_lost_cluster(lab)

@@ -13,7 +13,7 @@ OF_FAILURES: Final = (
     *("cold_start", "outages", "network_loss", "silences", "recorded", "two_nodes", "light_witness"),
     "process_failures",
 )
-OF_SERVICES: Final = ("copies", "replicated_database", "shares", "disks_and_addresses", "upgrade", "flood")
+OF_SERVICES: Final = ("copies", "day_two", "replicated_database", "shares", "disks_and_addresses", "upgrade", "flood")
 OF_OTHER_CLUSTERS: Final = ("keepalived", "pacemaker", "patroni")
 ON_VIRTUAL_MACHINES: Final = ("replicated_disk",)
 OF_COSTS: Final = tuple(

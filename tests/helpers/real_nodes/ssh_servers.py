@@ -19,4 +19,4 @@ def allow_logins(lab: Lab, source: int) -> None:
             lab, number, f"hostname n{number}; hostname >/etc/hostname; echo '127.0.0.1 localhost\n{hosts}' >/etc/hosts"
         )
         execute(lab, number, f"mkdir -p /root/.ssh; echo '{key}' >/root/.ssh/authorized_keys")
-        execute(lab, number, "systemctl start ssh")
+        execute(lab, number, "systemctl enable --now ssh")
