@@ -139,7 +139,7 @@ async def test_every_change_has_the_preview_option_except_backup_restore_and_cre
     assert without == {
         "/v1/cluster/restore", "/v1/tokens", "/v1/join", "/v1/witness-join", "/v1/users", "/v1/me/certificate",
         "/v1/sign-in-link", "/v1/cluster/backup", "/v1/witness-keys", "/v1/witness-log",
-        "/v1/nodes/{name}/database-job",
+        "/v1/nodes/{name}/database-job", "/v1/fence/{name}/test",
         "/v1/resources/{name}/control",
     }  # fmt: skip
 

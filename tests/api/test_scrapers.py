@@ -11,8 +11,8 @@ from pathlib import Path
 
 import httpx2
 import pytest
-import yaml
 from in_memory.node_in_memory import make_pki, node_spec
+from ruamel.yaml import YAML
 from servers.prometheus import job_of_the_page, prometheus
 from servers.rest_server import Rest, rest_server
 
@@ -87,7 +87,7 @@ async def test_real_prometheus_with_the_job_of_the_page_scrapes_after_new_keys(r
     await issue(rest)
     await replace_keys(rest)
     await report_endpoint(rest, 2)
-    settings = yaml.safe_load(job_of_the_page().replace("/etc/prometheus", str(tmp_path)))
+    settings = YAML(typ="safe").load(job_of_the_page().replace("/etc/prometheus", str(tmp_path)))
     async with prometheus(tmp_path, settings) as http:
         query = {"query": f'up{{cluster="alpha", instance=~"{ADDRESS}.*"}}'}
         while not (found := (await http.get("/query", params=query)).json()["data"]["result"]):  # noqa: ASYNC110

@@ -26,6 +26,7 @@ OTHERWISE = {
     "cluster backup",  # only adds a line to the history
     "cluster create", "cluster start", "node join", "node run", "node cleanup", "node state",
     "witness join", "witness leave", "witness list", "witness serve",
+    "node add", "node replace",  # need machines; tests/lab/test_day_two.py
     "cluster restore",  # has a preview of its own: what would be added, changed and removed
     "node fence",  # shows the forecast for the loss of the node
     "resource control",  # only the resource type knows what a verb does

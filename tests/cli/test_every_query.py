@@ -92,7 +92,7 @@ QUERIES: Final = {
 ELSEWHERE: Final = {
     *("cluster backup", "cluster restore", "cluster upgrade", "cluster support-bundle", "config export", "diff"),
     *("events", "history show", "token create", "user certificate", "validate", "replica list"),
-    *("postgresql backup", "resource control"),
+    *("postgresql backup", "resource control", "node add", "node replace"),
 }
 """Commands that need files or a special cluster. They have tests of their own."""
 

@@ -41,6 +41,8 @@ def test_upgrade_stops_before_a_node_that_the_cluster_needs(line: CommandLine) -
     assert not told.exists()
     line.run(*words, "--accept-outage")
     assert told.exists()
+    line.run("node", "stop", "node2", "--dry-run")
+    assert "cannot do without node2 now: no other node can take web" in line.printed[-1]
 
 
 def test_upgrade_of_no_node_or_an_unknown_node_is_refused_with_the_right_command(line: CommandLine) -> None:

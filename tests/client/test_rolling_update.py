@@ -162,6 +162,19 @@ def test_update_that_breaks_the_service_stops_at_the_first_node(site: Site) -> N
     assert (site.reboots(), site.owner, site.view.node_intent(2).paused) == (["node2"], 1, True)
 
 
+def test_group_that_fails_during_the_trial_stops_the_update(site: Site) -> None:
+    def fail_in_the_trial(text: str) -> None:
+        if "must stay online" in text:
+            key = (2, site.world.group_id("web"))
+            status = site.view.facts[key].record
+            failed = {site.resource: replace(status.resources[site.resource], failures=1)}
+            site.line.do(site.world.put((keys.group_status_key(*key), replace(status, resources=failed))))
+
+    with pytest.raises(Refused, match="web has failed there"):
+        site.update(trial_s=600, progress=fail_in_the_trial)
+    assert (site.reboots(), site.view.node_intent(2).paused) == (["node2"], True)
+
+
 def test_update_waits_until_the_next_owner_is_ready(site: Site) -> None:
     for node in (1, 3):
         site.line.do(site.world.report_readiness(node, {site.resource: BROKEN}))

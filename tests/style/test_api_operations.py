@@ -48,7 +48,7 @@ SUBJECTS: Final = {
 OTHER_NAMES: Final = {"explain": "groups.explain", "config rename": "groups.rename", "what-if": "what_if.forecast"}
 LOCAL_COMMANDS: Final = re.compile(
     r"top|lab .*|witness .*|config import|resource type check|cluster (create|start)"
-    r"|node (cleanup|join|renew-certificate|run|state)"
+    r"|node (add|cleanup|join|renew-certificate|run|state)"
 )
 """The commands that work on the machine on which they run, or that need no running cluster."""
 

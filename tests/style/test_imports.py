@@ -49,6 +49,8 @@ HOMES = {
         "runtime.routes",
         "web.app",
         "web.change_pages",
+        "web.database_pages",
+        "web.upkeep_pages",
         "web.dialogs",
         "web.health_pages",
         "web.security",

@@ -28,6 +28,7 @@ NOTES = {
     "commands/services/resource_type.py:report": "which rule is checked on a machine",
     "database_jobs.py:_show_progress": "how far a backup or a restore is",
     "database_jobs.py:confirm_data_replacement": "what the question after it is about",
+    "commands/nodes/node.py:_confirm_old_cluster_off": "what the question after it is about",
     "commands/databases/postgresql.py:restore": "how to use the restored data later",
     "remote_hosts.py:echo_progress_line": "what a long command does at the moment",
     "commands/nodes/this_machine.py:enrol": "what the command waits for",

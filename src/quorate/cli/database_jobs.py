@@ -24,8 +24,8 @@ DATA_NOT_REPLACED_MESSAGE: Final = "the data are not adopted yet, and the node k
 
 
 def fetch_group_owner(session: Session, group: str) -> str:
-    """Return the name of the node that owns a group."""
-    return session.call(api.SHOW_GROUP(group)).owner
+    """Return the name of the node that owns a group. Raise Refused if no node does."""
+    return run_blocking(databases.fetch_owner(session.connection, group))
 
 
 def run_job(session: Session, node: str, request: DatabaseJobRequest) -> DatabaseJobStatus:

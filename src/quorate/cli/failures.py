@@ -38,7 +38,7 @@ UNKNOWN_COMMAND_SUGGESTIONS: Final = {
     **dict.fromkeys(("resource move", "resource migrate", "resource relocate"), "group move GROUP --to NODE"),
     **dict.fromkeys(("resource ban", "resource clear"), "resource set RESOURCE --possible-owner NODE,NODE"),
     "constraint": "group set GROUP preferred_owners=NODE,NODE",
-    **dict.fromkeys(("node add", "cluster node", "cluster join", "join", "host"), "token create"),
+    **dict.fromkeys(("cluster node", "cluster join", "join", "host"), "node add HOST"),
     **dict.fromkeys(("create", "group add"), "add NAME --unit UNIT"),
     **dict.fromkeys(("cluster config", "cluster cib"), "config export"),
     **dict.fromkeys(("drain", "standby", "cluster standby"), "node drain NODE"),

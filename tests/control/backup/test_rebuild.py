@@ -10,6 +10,7 @@ import pytest
 from in_memory.command_line import CommandLine, command_line
 
 from quorate.cli.cluster_rebuild import read_rebuild
+from quorate.client import open_cluster
 from quorate.core.alerts.cluster_alerts import alert_for_problem, due_notifications
 from quorate.core.failover.batch import decide_batch
 from quorate.core.fencing.targets import fence_levels
@@ -17,7 +18,9 @@ from quorate.core.validation.measurements import Measurements
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.cluster.versions import PROTOCOL_RELEASE
-from quorate.model.problems import error
+from quorate.model.problems import Refused, error
+from quorate.model.resources.database_jobs import DatabaseJobRequest
+from quorate.schema import api
 from quorate.schema.validation import MachineInventory
 
 PROGRAM = "--type generic_application --set user=root --set command_line=/bin/true"
@@ -59,7 +62,9 @@ def placed(line: CommandLine) -> set[str]:
     return {view.group_name(one.assignment.group).partition("@")[0] for one in batch.decisions}
 
 
-def test_nothing_starts_and_no_alert_is_sent_until_the_confirmation(line: CommandLine, backup: Path) -> None:
+def test_nothing_starts_and_no_alert_is_sent_until_the_confirmation(
+    line: CommandLine, backup: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     world = line.world
     line.run("cluster", "restore", str(backup), "--rebuild")  # as after an interruption
     line.run("group", "start", "idle")
@@ -69,7 +74,10 @@ def test_nothing_starts_and_no_alert_is_sent_until_the_confirmation(line: Comman
     assert (placed(line), list(due_notifications(world.view, world.now_s))) == (set(), [])
     assert "may still run: node1 (127.0.1.1, 127.0.2.1), node2" in " ".join(line.run("status").split())
     assert "quorate node confirm-off --old-cluster" in " ".join(line.run("explain", "web").split())
-    assert "rebuild_unconfirmed" in line.run("postgresql", "backup", "--take-repository", "db", "--yes", status=2)
+    assert "group_without_owner" in line.run("postgresql", "backup", "--take-repository", "db", "--yes", status=2)
+    monkeypatch.setenv("QUORATE_ROOT", str(line.root))
+    with open_cluster() as cluster, pytest.raises(Refused, match="may still run"):
+        cluster.call(api.RUN_DATABASE_JOB("node1", body=DatabaseJobRequest(group="db", id="1", action="take")))
 
     line.run("node", "confirm-off", "--old-cluster", "--yes")
     assert "group db stays stopped" in line.printed[-1]

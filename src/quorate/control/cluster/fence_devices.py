@@ -22,13 +22,14 @@ from quorate.control.execution.read_context import cache_freshness
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.control.planner import change_object, with_properties
 from quorate.control.rules.fence_devices import parameter_problems
-from quorate.core.fencing.targets import agent_parameters, untested_devices
+from quorate.core.fencing.targets import agent_parameters, tested_form, untested_devices
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.cluster.fencing import (
     FenceDevice,
 )
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.common_properties import to_property_values
 from quorate.model.kinds import FENCE_DEVICE, key_of
 from quorate.model.problems import Problem, Refused, error, warning
@@ -207,7 +208,12 @@ def record_device_test(
     if not nodes:
         return no_change(result)
     name, names = tested.name.casefold(), tuple(one.record.name for one in nodes)
-    specs = (replace(n.record, tested_fence_devices=(*(n.record.tested_fence_devices or ()), name)) for n in nodes)
+
+    def with_test(node: NodeSpec) -> NodeSpec:
+        others = (one for one in node.tested_fence_devices or () if one.rpartition(":")[0] != name)
+        return replace(node, tested_fence_devices=(*others, tested_form(tested, node.node)))
+
+    specs = (with_test(one.record) for one in nodes)
     change = Transaction(
         tuple(unchanged_guard(key_of(one.record), one) for one in nodes),
         tuple(put(key_of(spec), spec) for spec in specs),

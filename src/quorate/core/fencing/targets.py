@@ -6,6 +6,7 @@ For redundancy, both that peer and the cluster's coordinator call the fence agen
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Mapping
 from typing import Final
 
@@ -54,8 +55,14 @@ def untested_devices(view: ClusterView, node: int) -> list[FenceDevice]:
     tested = view.nodes[node].record.tested_fence_devices if node in view.nodes else None
     if tested is None:
         return []
-    devices = (known.record for name, known in sorted(view.fence_devices.items()) if name not in tested)
-    return [device for device in devices if str(node) in device.plugs]
+    devices = (known.record for _, known in sorted(view.fence_devices.items()) if str(node) in known.record.plugs)
+    return [device for device in devices if tested_form(device, node) not in tested]
+
+
+def tested_form(device: FenceDevice, node: int) -> str:
+    """Return `NAME:DIGEST` of what a test has proved. An old file or backup that brings back an address changes it."""
+    target = repr((device.agent, sorted(device.parameters.items()), device.plugs[str(node)]))
+    return f"{device.name.casefold()}:{hashlib.sha256(target.encode()).hexdigest()[:16]}"
 
 
 def fence_targets(view: ClusterView, me: int, *, leads: bool) -> tuple[FenceTarget, ...]:

@@ -52,7 +52,7 @@ class NodeSpec(Value, frozen=True, kw_only=True):
     awaits_machine: bool = False
     """True if the node replaces an evicted one, and its new machine has not joined yet (decision 0462)."""
     tested_fence_devices: tuple[str, ...] | None = None
-    """After a change of machine: the only fence devices that count for this node, in lower case. None: all count."""
+    """After a change of machine: the only fence devices that count for this node, as `NAME:DIGEST`. None: all."""
 
     @property
     def client_url(self) -> str:

@@ -123,6 +123,12 @@ PROBLEMS: Final[Messages] = {
         cause="`--map-node` replaces a node wherever the backup names it.",
         remedy="if that is wrong for this {kind}, change it after the restore",
     ),
+    "passphrases_differ": Message(
+        "the two passphrases differ",
+        cause="A backup with a mistyped passphrase could not restore its secrets.",
+        remedy="type the same passphrase in both fields",
+        status=422,
+    ),
     "rebuild_needs_new_cluster": Message(
         "this cluster already has groups, fence devices or alert receivers",
         cause="Only a new cluster can be rebuilt from a backup. Its rebuild is over when a person has confirmed the "

@@ -68,6 +68,11 @@ PROBLEMS: Final[Messages] = {
         remedy="fix that, or leave the node out of the possible owners; then check again: quorate validate --group "
         "{group!q}",
     ),
+    "readiness_check_failed": Message(
+        "{finding}",
+        cause="A check that was requested in the console has found a fault, or has not finished in time.",
+        remedy="correct that, and check again: quorate validate --group {group!q}",
+    ),
     "replicas_cannot_connect": Message(
         "the replicas of {group} could not follow a primary on {nodes}: {why}",
         cause="Replicas connect from and to the fabric addresses of the nodes. An open connection survives a new "

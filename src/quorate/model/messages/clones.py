@@ -7,6 +7,13 @@ from typing import Final
 from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
+    "instance_not_ready": Message(
+        "{instance} would not start again: {why}",
+        cause="A readiness check has failed on this node. A restart or reload could stop a service that works.",
+        remedy="correct that; to go on anyway, use `quorate resource restart --reload`, "
+        "or run: quorate group restart {instance!q} --wait",
+        status=409,
+    ),
     "name_of_an_instance": Message(
         "{name:NAME} belongs to one instance, but this command applies to all instances",
         remedy="name {stored:NAME} instead. A single instance can be started, stopped, restarted, shown and explained",
@@ -64,6 +71,12 @@ PROBLEMS: Final[Messages] = {
         remedy="the request still holds. See what would help: quorate explain group {group!q}",
         cause="An instance has failed, or other groups need it, or it is the last one that works.",
         status=409,
+    ),
+    "rolling_restart_stopped": Message(
+        "the {verb:VERB} of group {group} has stopped at {step:STEP}; not begun: {left:NAMES}",
+        cause="A step has failed or timed out, or the command was interrupted. The instances that are named have "
+        "not been touched.",
+        remedy="{steps:correct the cause, and repeat the command}",
     ),
     "service_cannot_be_cloned": Message(
         "a service created with {option:OPTION} must be active on one node only, so it cannot be cloned",

@@ -165,6 +165,11 @@ PROBLEMS: Final[Messages] = {
         cause="Other users see the arguments of running commands, and shells keep them in their history.",
         remedy="write the value into a file, and repeat the command with --secret-file {property}=FILE",
     ),
+    "server_certificate_unusable": Message(
+        "the certificate in {file} is not usable: {why}",
+        cause="A TLS handshake with this file has failed, so clients and replicas would reject it.",
+        remedy="put the unencrypted private key, the certificate and its chain up to the root into one PEM file",
+    ),
     "startup_count_form": Message(
         "--count: {count} is not a number",
         cause="A group set is ready when this number of its groups is ready.",

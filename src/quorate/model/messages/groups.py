@@ -129,6 +129,12 @@ PROBLEMS: Final[Messages] = {
         cause="The node is no possible owner, or the property standbys allows fewer replicas.",
         remedy="see which nodes have one: quorate replica list {group!q}",
     ),
+    "reload_without_units": Message(
+        "group {group} has no systemd unit that is online",
+        cause="Only running systemd units can reload.",
+        remedy="restart the group: quorate group restart {group!q} --wait",
+        status=409,
+    ),
     "replica_is_primary": Message(
         "{node!n} has the primary of group {group}",
         cause="Clients use this server, and the other replicas follow it.",

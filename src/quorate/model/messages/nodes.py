@@ -148,6 +148,11 @@ PROBLEMS: Final[Messages] = {
         "--yes",
         status=409,
     ),
+    "machine_is_this_node": Message(
+        "{machine} already is the machine of {node!n}, so this run replaces nothing, and only starts it",
+        cause="Either an earlier run has let the new machine join, or the host name leads to the old machine.",
+        remedy="if you meant another machine, check its host name",
+    ),
     "member_rebuilt": Message(
         "the etcd member of {node!n} is being rebuilt",
         cause="The member gets a copy of all data from the other members. The old data are kept in a renamed "
@@ -239,6 +244,12 @@ PROBLEMS: Final[Messages] = {
         cause="The command would stop a node that does not run.",
         remedy="no action is needed",
         status=409,
+    ),
+    "node_is_needed": Message(
+        "the cluster cannot do without {node!n} now: {why}",
+        cause="A rolling update waits in this state. A single stop or restart only warns, because a repair may need "
+        "it.",
+        remedy="if that is not intended, start the node again, and see: quorate status",
     ),
     "node_not_given": Message(
         "this machine is no node, so the command must say which node it is about",

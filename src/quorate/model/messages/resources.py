@@ -156,6 +156,18 @@ PROBLEMS: Final[Messages] = {
         cause="A node can have a virtual IP only if one of its network interfaces is in the same subnet.",
         remedy="give an address in a subnet of the nodes: quorate network list and ip address show them",
     ),
+    "reload_failed": Message(
+        "resource {resource} has not reloaded: {why}",
+        cause="The reload command of the unit has failed or timed out, or the unit has none. The service usually "
+        "keeps its previous configuration.",
+        remedy="correct the configuration, and reload again; for the output, run: quorate logs {resource!q}",
+    ),
+    "reload_needs_unit": Message(
+        "resource {resource} has the type {type}, and only systemd units can reload",
+        cause="The cluster knows no way to make this type read its configuration again.",
+        remedy="restart it: quorate resource restart {resource!q} --wait",
+        status=409,
+    ),
     "runs_already": Message(
         "the resource already runs on {nodes}, and the cluster could start it a second time on another node",
         cause="Before a start, only the chosen node looks for an instance that the cluster has not started.",

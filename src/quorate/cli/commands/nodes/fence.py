@@ -226,7 +226,7 @@ def try_fence_device(session: Session, name: str) -> None:
     Example:
       quorate fence test ipmi-node2
     """
-    found = session.call(api.ACCEPT_FENCE_DEVICE(name))
+    found = session.cluster.fence.test(name, accept=True)
     session.show(found)
     if found.accepted_for and not session.as_json:
         echo(f"from now on, {found.device} counts for {', '.join(found.accepted_for)}")

@@ -40,7 +40,7 @@ from quorate.client.rolling_upgrade import RUNNING_STATES
 from quorate.core.validation.report import build_report
 from quorate.model.base import CorruptData, LocalValue, decode, replace
 from quorate.model.cluster.enrolment import JOIN_TOO_SOON_ERROR_CODE
-from quorate.model.problems import Problem, Refused, Severity, error, has_errors, quote_name
+from quorate.model.problems import Problem, Refused, Severity, error, has_errors, quote_name, warning
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
 from quorate.node.setup.install import PORT_SETTING_KEYS
@@ -155,6 +155,7 @@ def replace_node(
         refuse_options("without HOST", "ssh", "sudo", "no_check")
     machine = _NewMachine(session, host, SshSettings(ssh, sudo)) if host is not None else None
     if machine is not None and machine.joined_as(name) is not None:
+        print_problem(warning("machine_is_this_node", machine=host_name_of(machine.host), node=name))
         return _report(session, [], name, is_dry_run=True) if preview else machine.start(name)
     problems = machine.check(name, replaces=True, is_forced=no_check)[1] if machine is not None else []
     try:
@@ -255,7 +256,9 @@ class _NewMachine(LocalValue):
             return session.print_json(status)
         for problem in status.problems:
             print_problem(problem)
-        return echo(f"{name} is up; cluster {status.name} runs on {', '.join(one.name for one in status.nodes)}")
+        return echo(
+            f"{name} is up; cluster {status.name} runs on {', '.join(sorted(one.name for one in status.nodes))}"
+        )
 
     def _run(self, *words: str, given: bytes = b"") -> None:
         try:

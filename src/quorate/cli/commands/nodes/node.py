@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import NoReturn
 
 import click
@@ -14,6 +15,7 @@ from quorate.cli.session import (
     DAEMON_RESTART_TIMEOUT_S,
     Session,
     modifying_command,
+    print_problem,
     read_only_command,
     refuse_options,
     reject_empty,
@@ -21,10 +23,11 @@ from quorate.cli.session import (
 )
 from quorate.cli.terminal import echo
 from quorate.cli.wait_for_stop import has_node_stopped, poll_then_exit
+from quorate.client.errors import CallFailed
 from quorate.client.modes import run_blocking
-from quorate.client.rolling_upgrade import has_node_restarted
+from quorate.client.rolling_upgrade import find_obstacles, has_node_restarted
 from quorate.model.messages.message import with_node_prefix
-from quorate.model.problems import Refused, error, quote_name
+from quorate.model.problems import Refused, error, quote_name, warning
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import is_locked
 from quorate.schema import api
@@ -167,6 +170,7 @@ def stop(session: Session, name: str) -> None:
     Example:
       quorate node stop node2 --wait
     """
+    _warn_of_obstacles(session, name)
     changed = session.change(api.STOP_NODE(name))
     if session.wait_s is not None and changed.outcome == "accepted":
         # The stopping node itself has responded, so it cannot report that it has stopped.
@@ -207,6 +211,7 @@ def restart(session: Session, name: str) -> None:
       quorate node restart node2 --wait
     """
     previous = session.call(api.SHOW_NODE(name)).incarnation
+    _warn_of_obstacles(session, name)
     changed = session.change(api.RESTART_NODE(name))
     if session.wait_s is not None and changed.outcome == "accepted":  # the node itself has responded
         poll_then_exit(
@@ -360,6 +365,13 @@ def _local_node_name() -> str:
     if not here.number:
         raise Refused([error("node_not_given", where="node")])
     return here.node
+
+
+def _warn_of_obstacles(session: Session, name: str) -> None:
+    """Print why a rolling update would wait before this node. They never prevent a stop, which a repair may need."""
+    with contextlib.suppress(Refused, CallFailed):  # the stop itself reports these
+        for why in run_blocking(find_obstacles(session.connection, name)):
+            print_problem(warning("node_is_needed", node=name, why=why))
 
 
 def _is_this_machine(name: str) -> bool:

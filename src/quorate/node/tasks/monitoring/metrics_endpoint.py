@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import ipaddress
+import ssl
 from collections.abc import Awaitable, Callable
 from typing import Final
 
+from quorate.certificates import parse_certificate
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeSpec
@@ -48,10 +51,11 @@ class MetricsEndpointTask:
 def self_signed_certificate(file_paths: FilePaths, node: NodeSpec) -> str:
     """Return the node's self-signed certificate in PEM, and create it if it is missing. May raise OSError.
 
-    It is never renewed, not even for a new address, because clients compare it byte for byte.
+    Clients compare it byte for byte. So it is renewed only if it lacks the address that `targets.json` would name.
     """
     file = file_paths.self_signed_certificate
-    if not file.exists():
+    first = {ipaddress.ip_address(address) for address in list(node.addresses.values())[:1]}
+    if not file.exists() or not first <= parse_certificate(ssl.PEM_cert_to_DER_cert(file.read_text())).addresses:
         from quorate.adapters import pki
 
         key, names = (file_paths.pki / key_names.API_KEY_FILE).read_bytes(), (*node.addresses.values(), node.name)

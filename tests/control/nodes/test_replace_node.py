@@ -17,14 +17,13 @@ from quorate.core.fencing.targets import fence_levels
 from quorate.core.membership.eviction_steps import EvictionTransaction, next_eviction_step
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.base import encode, replace
+from quorate.model.base import replace
 from quorate.model.cluster.enrolment import EnrolmentRequest, TokenRecord
 from quorate.model.cluster.membership import MemberRecord, StopProof
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE, PROTOCOL_RELEASE
 from quorate.model.kinds import KINDS
 from quorate.model.problems import Refused
-from quorate.model.records import KeyValue
 
 SETUP = (
     "node set node3 labels=gpu site=berlin",
@@ -156,3 +155,5 @@ def test_level_counts_only_after_each_of_its_devices_has_seen_the_running_node(l
     line.run("fence", "test", "pdu-b")
     assert [len(level) for level in fence_levels(world.view, 4)] == [2]
     assert "fence_device_untested" not in line.run("status")
+    line.run("fence", "set", "pdu-b", "--node", "node3=23")  # as by a file from before the replacement
+    assert fence_levels(world.view, 4) == ()
