@@ -7,6 +7,8 @@ from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, Machines, virtual_machi
 
 pytestmark = ON_VIRTUAL_MACHINES
 VOLUME = "/dev/vg0/files"
+FIRST_MIB = 48
+"""The journal of an ext4 below 32 MiB is too small for an online resize."""
 
 
 def size_mib(machines: Machines, node: int) -> int:
@@ -18,14 +20,14 @@ def test_disk_grows_with_its_file_system() -> None:
         machines.form(2)
         machines.add_witness(3)
         for node in (1, 2):
-            machines.run(node, f"vgcreate -q vg0 {DISK} && lvcreate -qy --size 32M --name files vg0")
+            machines.run(node, f"vgcreate -q vg0 {DISK} && lvcreate -qy --size {FIRST_MIB}M --name files vg0")
         disk = WrittenDisk(machines)
         disk.create(VOLUME)
         primary = disk.until_protected()
         standby, began = 3 - primary, len(machines.run(primary, "dmesg").splitlines())
 
         for node in (standby, primary):
-            assert size_mib(machines, primary) < 32
+            assert size_mib(machines, primary) < FIRST_MIB
             machines.run(node, f"lvextend -q --size 1300M {VOLUME}")
             disk.until_writing(primary)
         machines.until("the file system has grown", lambda: size_mib(machines, primary) > 1024, 300.0)
