@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from in_memory.command_line import CommandLine, command_line
+from in_memory.database_group import DatabaseGroup
 from own_user import OWN_USER
 from textual.pilot import Pilot
 
@@ -21,6 +22,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import GroupStatus, ResourceStatus
+from quorate.schema.support import LogLine, ResourceLog, ResourceLogRequest
 
 pytestmark = pytest.mark.slow
 
@@ -193,6 +195,22 @@ async def test_consequences_that_do_not_fit_on_the_screen_have_pages(line: Comma
         assert not any("shop0: moves" in row for row in ann.lines)
         await ann.pilot.press(*["pageup"] * 5)
         await ann.sees("shop0: moves")
+
+
+async def test_database_shows_its_replicas_and_its_log(tmp_path: Path) -> None:
+    async def read(request: ResourceLogRequest) -> ResourceLog:
+        return ResourceLog(lines=(LogLine(at_us=3_600_000_000, text=f"ready {HOSTILE}"),))
+
+    with command_line(tmp_path) as line:
+        line.world.read_resource_log = read
+        line.do(line.do(DatabaseGroup(line.world).start()).reports(3, complete=False))
+        async with person_at(line.root / "run/quorate/service.sock") as ann:
+            await ann.sees("Live from node1", "at risk")
+            await ann.select("db")
+            await ann.pilot.press("enter")
+            await ann.sees("REPLICA ON", "● primary", "● in sync", "▲ incomplete")
+            await ann.pilot.press("l")
+            await ann.sees("Log of server", "01:00:00 node1 server: ready \\x1b")
 
 
 async def test_refused_act_shows_the_reason_and_what_helps(line: CommandLine) -> None:

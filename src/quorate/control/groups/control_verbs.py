@@ -65,7 +65,9 @@ async def reload_and_watch(context: Context, resource: str) -> str:
 
     def status(view: ClusterView) -> ResourceStatus:
         return (
-            resource_status(view, view.resources[resource].record) if resource in view.resources else ResourceStatus()
+            resource_status(view, view.resources[resource].record)
+            if resource in view.resources
+            else ResourceStatus(state="offline")
         )
 
     before = status(context.view)
