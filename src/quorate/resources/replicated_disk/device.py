@@ -22,7 +22,7 @@ class DrbdDevice(Protocol):
         ...
 
     def is_misconfigured(self) -> bool:
-        """Return True if the running device's backing disk or minor number differs from the configuration."""
+        """Return True if the device must go down: its disk or minor number has changed, or its idle disk has grown."""
         ...
 
     def disk_hang(self) -> str:

@@ -102,7 +102,11 @@ class KernelDrbdDevice(DrbdDevice):
 
     @override
     def is_misconfigured(self) -> bool:
-        used, wanted = self._settings, self._current_settings()
+        used, wanted, status = self._settings, self._current_settings(), self.status()
+        # If such a standby connected, DRBD would grow its device, but not the primary's.
+        is_idle = status is not None and not status.is_primary and not status.is_connected
+        if is_idle and _size_bytes(self._backing_device) > self._placed_bytes:
+            return True
         return (used.device, used.minor) != (wanted.device, wanted.minor)
 
     # ---------------------------------------------------------------- the disk and the local state
@@ -148,7 +152,7 @@ class KernelDrbdDevice(DrbdDevice):
         if (size_bytes := _size_bytes(self._backing_device)) <= self._placed_bytes:
             return
         # DRBD refuses during a resync, and if neither node is primary.
-        if status.is_in_sync or (status.is_primary and not status.is_connected):
+        if status.connection == "Connected" or (status.is_primary and not status.is_connected):
             with contextlib.suppress(ResourceFailed):
                 # The new blocks may differ, because a file system writes a block before it reads it. A resync of them
                 # would leave the group without a standby meanwhile.
@@ -158,7 +162,9 @@ class KernelDrbdDevice(DrbdDevice):
 
     @override
     def grow_file_system(self) -> str:
-        if self._growing is not None and not self._growing.done():
+        status = self.status()
+        is_settled = status is not None and (status.is_in_sync or not status.is_connected)  # the sizes may still differ
+        if not is_settled or (self._growing is not None and not self._growing.done()):
             return ""
         device = os.makedev(drbd.DRBD_MAJOR, self._settings.minor)
         problem = self._growing.result() if self._growing is not None else ""
