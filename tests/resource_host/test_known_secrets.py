@@ -59,12 +59,13 @@ def test_every_built_in_property_whose_name_looks_secret_is_secret() -> None:
 @pytest.mark.parametrize(("kind", "definition"), SECRETS)
 async def test_secret_of_a_built_in_type_is_hidden_once_it_was_read(kind: str, definition: PropertyDefinition) -> None:
     """A list must say by its form which part of each entry is the secret."""
-    is_list = definition.kind is PropertyKind.STRINGS
-    assert (definition.form is PropertyForm.ENVIRONMENT) == is_list
-    host, spec = (
-        QuietHost(KEYS),
-        opened(kind, {}, {definition.name: ["anna=hush77hush77"] if is_list else "hush77hush77"}),
-    )
+    pem = ("BEGIN PRIVATE KEY", "END PRIVATE KEY", "BEGIN CERTIFICATE")
+    lists: dict[PropertyForm, PropertyValue] = {
+        PropertyForm.ENVIRONMENT: ["anna=hush77hush77"],
+        PropertyForm.KEY_AND_CERTIFICATES: ["hush77hush77", *(f"-----{label}-----" for label in pem)],
+    }
+    assert (definition.form in lists) == (definition.kind is PropertyKind.STRINGS)
+    host, spec = QuietHost(KEYS), opened(kind, {}, {definition.name: lists.get(definition.form, "hush77hush77")})
     await Instance(spec, find_type(kind), {}, host)._context.secret(definition.name)
     line = LogRecord("r", "info", "anna has hush77hush77", 0.0)
     assert host.known_secrets.mask_report(line) == LogRecord("r", "info", "anna has ***", 0.0)
