@@ -65,8 +65,8 @@ async def test_address_without_prefix_length_is_refused_with_the_complete_form(w
     assert found == {"network_address_form": "write the address like 127.0.1.44/24"}
 
 
-async def test_join_with_the_address_of_a_failed_node_proposes_to_evict_that_node(world: NodeInMemory) -> None:
+async def test_join_with_the_address_of_a_failed_node_proposes_to_replace_that_node(world: NodeInMemory) -> None:
     cluster, own = unfabricated(world), {"a": "127.0.1.3/24", "b": "127.0.2.44/24"}
     assert codes(world, cluster, **own) == {"address_in_use": "give an address that belongs to this machine"}
     await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
-    assert "quorate node evict node3" in codes(world, cluster, **own)["address_of_lost_node"]
+    assert "quorate node replace node3" in codes(world, cluster, **own)["address_of_lost_node"]

@@ -265,12 +265,11 @@ def _form_problems(definition: PropertyDefinition, value: PropertyValue, place: 
         return [error("property_zero_byte", where=place, property=name)]
     if form is PropertyForm.ANY or value in ("", []):
         return []
-    if form is PropertyForm.KEY_AND_CERTIFICATES and not _has_form(form, "\n".join(texts)):
-        return [error("property_form", where=place, property=name, value="this text", form=_FORM_WORDS[form])]
-    if form is PropertyForm.KEY_AND_CERTIFICATES:
-        return []
     if form is not PropertyForm.ENVIRONMENT and sum(map(len, texts)) + len(texts) - 1 > MAX_PARSED_VALUE_LENGTH:
         return [error("property_too_long", where=place, property=name, maximum=MAX_PARSED_VALUE_LENGTH)]
+    if form is PropertyForm.KEY_AND_CERTIFICATES:  # the lines are one file, and none of them may be shown
+        problem = error("property_form", where=place, property=name, value="this text", form=_FORM_WORDS[form])
+        return [] if _has_form(form, "\n".join(texts)) else [problem]
     wrong = [text for text in texts if not _has_form(form, text)]
     if wrong:
         return [error("property_form", where=place, property=name, value=quote_name(wrong[0]), form=_FORM_WORDS[form])]
