@@ -83,4 +83,5 @@ def test_application_runs_on_one_node_at_a_time() -> None:
         assert with_containers(lab) == [second]
 
         execute(lab, second, "echo '    restart: always' >>/srv/shop/compose.yaml")
-        assert "restart: always" in run(lab, "quorate group restart shop --wait", status=1)
+        assert f"could not start on node{second}" in run(lab, "quorate group restart shop --wait", status=1)
+        assert "restart: always" in execute(lab, second, "journalctl -u shop")
