@@ -60,7 +60,7 @@ def untested_devices(view: ClusterView, node: int) -> list[FenceDevice]:
 
 
 def tested_form(device: FenceDevice, node: int) -> str:
-    """Return `NAME:DIGEST` of what a test has proved. An old file or backup that brings back an address changes it."""
+    """Return `NAME:DIGEST`, where the digest covers the device's agent, its parameters and the node's plug."""
     target = repr((device.agent, sorted(device.parameters.items()), device.plugs[str(node)]))
     return f"{device.name.casefold()}:{hashlib.sha256(target.encode()).hexdigest()[:16]}"
 

@@ -142,8 +142,8 @@ def replace_node(
     The old machine must be off. The node keeps its name, labels, preferences and per-node values. The cluster replaces
     its shared keys. The node's fence devices count only after `quorate fence test`.
 
-    Run this command as root on a node, and again after an interruption. Without HOST, it only frees the place: the next
-    machine that joins under this name takes it.
+    Run this command as root on a node, and again after an interruption. Without HOST, it only evicts the old machine.
+    The next machine that joins with the node's name replaces it.
 
     \b
     Example:
