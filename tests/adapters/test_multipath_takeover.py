@@ -12,13 +12,14 @@ from collections.abc import Callable, Iterator
 
 import pytest
 from fakes.scsi_memory import MemoryTarget
-from servers.iscsi_target import OpenDisk
+from servers.iscsi_target import Cable, OpenDisk
 
 from quorate.adapters.scsi.commands import ReservationConflict
+from quorate.adapters.scsi.new_paths import register_unused_path
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.runtime.overriding import override
 
-PREVIOUS, NEW = 100, 200
+PREVIOUS, NEW, COUNTER_BITS = 0x100, 0x200, 4
 CABLES = [plugged for plugged in itertools.product((True, False), repeat=3) if any(plugged)]
 Kind = type[SharedDisk]
 
@@ -36,20 +37,20 @@ class Scenario:
         self.previous, self.new = (OpenDisk(*(target.path("") for _ in range(count))) for count in (3, 2))
         self.kind, self.beat, self.is_taken, self.has_written = kind, beat, False, False
         plug(self.previous, cables[0])
-        kind(self.previous).take(PREVIOUS, 0)
+        kind(self.previous, COUNTER_BITS).take(PREVIOUS, 0)
         plug(self.previous, cables[1])
         self.renew(PREVIOUS)
         plug(self.previous, cables[2])
-        self.seen = kind(self.new).reservation().key
+        self.seen = SharedDisk(self.new).reservation().key
 
     def renew(self, key: int = 0) -> None:
         key = key or PREVIOUS + self.beat
         with contextlib.suppress(ReservationConflict):
-            self.kind(self.previous).renew(key, key + self.beat)
+            self.kind(self.previous, COUNTER_BITS).renew(key, key + self.beat)
 
     def take(self) -> None:
         with contextlib.suppress(ReservationConflict):
-            self.kind(self.new).take(NEW, self.seen)
+            self.kind(self.new, COUNTER_BITS).take(NEW, self.seen)
             self.is_taken = True
 
     def check(self) -> None:
@@ -105,8 +106,8 @@ class LeavesOtherKeys(SharedDisk):
 
 
 class RegistersPathsInUse(SharedDisk):
-    def __init__(self, disk: OpenDisk) -> None:
-        super().__init__(disk)
+    def __init__(self, disk: OpenDisk, counter_bits: int) -> None:
+        super().__init__(disk, counter_bits)
         for path in disk.paths:
             path.disable = lambda: None  # type: ignore[method-assign]
 
@@ -148,13 +149,28 @@ def test_disk_without_a_working_path_is_an_error_and_no_lost_reservation() -> No
     assert disk.writes() == {True}, "the paths stay enabled, so that waiting writes go on when a cable is back"
 
 
-def test_last_path_with_a_key_stays_enabled_if_it_fails() -> None:
-    """Otherwise the unmount of a quorum disk would wait for ever, although the cable is back."""
+def test_owner_goes_on_over_a_path_that_returns_when_the_last_path_with_a_key_fails() -> None:
     target = MemoryTarget()
     disk = OpenDisk(target.path(""), target.path(""))
     plug(disk, (True, False))
-    SharedDisk(disk).take(PREVIOUS, 0)
+    SharedDisk(disk, COUNTER_BITS).take(PREVIOUS, 0)
     plug(disk, (False, True))
-    with pytest.raises(ReservationConflict):
-        SharedDisk(disk).renew(PREVIOUS, PREVIOUS + 1)
-    assert disk.writes() == {True}
+    SharedDisk(disk, COUNTER_BITS).renew(PREVIOUS, PREVIOUS + 1)
+    assert (disk.writes(), [path.is_enabled for path in disk.paths]) == ({True}, [True, True])
+
+
+@pytest.mark.parametrize("takeover_before_command", range(5))
+def test_new_path_can_write_only_if_its_node_is_still_the_owner(takeover_before_command: int) -> None:
+    target = MemoryTarget()
+    owner, other = (OpenDisk(target.path(""), target.path("")) for _ in range(2))
+    SharedDisk(owner).take(PREVIOUS, 0)
+    new_path, commands = Cable(target.path("")), itertools.count()
+
+    def before() -> None:
+        if next(commands) == takeover_before_command:
+            SharedDisk(other).take(NEW, PREVIOUS)
+
+    new_path.before = before
+    assert owner.keys_of_new_paths is not None
+    register_unused_path(new_path, owner.keys_of_new_paths)
+    assert OpenDisk(new_path.session).writes() == owner.writes() == {takeover_before_command >= 3}

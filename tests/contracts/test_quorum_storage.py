@@ -562,3 +562,25 @@ def test_claim_key_can_be_decoded_and_its_counter_restarts_at_zero() -> None:
         assert ReservationKey.from_number(key.number) == key
         assert key.number < 1 << 64
         assert key.renewed() == ReservationKey(0xABCD, node, CLAIM_ID_MODULUS - 1, 0)
+
+
+async def test_holder_of_a_multipath_disk_keeps_its_heartbeat_while_a_write_waits(tmp_path: Path) -> None:
+    """The write is on a silent path, and multipath repeats it when the kernel has noticed the failure."""
+    target, medium, path_failed_over = MemoryTarget(), DirectoryMedium(tmp_path), threading.Event()
+    disk = OpenDisk(target.path(""), target.path(""))
+    storage = BlockDeviceStorage(lambda: disk, medium, timeout_s=4.0)
+    control = await storage.claim(CLUSTER, 1, unchanged_claim=None, newest=NOTHING)
+    write = medium.write_progress
+    medium.write_progress = lambda block: write(block) if path_failed_over.wait() else None  # type: ignore[method-assign]
+    disk.paths[0].is_plugged, seen = False, set()
+    try:
+        for _ in range(3):
+            await control.renew(RaftPosition(1, 5))
+            seen.add((await storage.evidence()).claim)
+        assert (len(seen), control.claim.progress) == (3, NOTHING)
+    finally:
+        path_failed_over.set()
+    while control.claim.progress != RaftPosition(1, 5):
+        await control.renew(RaftPosition(1, 5))
+    await control.give_up()
+    assert (await storage.evidence()).yielded

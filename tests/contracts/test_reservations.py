@@ -138,13 +138,44 @@ def test_path_that_is_down_at_the_takeover_is_used_only_after_it_has_the_key(tar
 @pytest.mark.parametrize("failed", [0, 1])
 def test_others_see_each_new_key_whichever_path_has_failed(target: Target, failed: int) -> None:
     one, two = two_paths(target, "one"), two_paths(target, "two")
-    SharedDisk(one).take(ONE, 0)
+    first = ONE << 4
+    SharedDisk(one, 4).take(first, 0)
     one.paths[failed].is_plugged = False
-    for key in (ONE, ONE + 1):
-        SharedDisk(one).renew(key, key + 1)
-        assert (SharedDisk(two).reservation().key, one.writes()) == (key + 1, {True})
-    SharedDisk(two).take(TWO, ONE + 2)
+    for key in (first, first + 1):
+        SharedDisk(one, 4).renew(key, key + 1)
+        assert SharedDisk(two, 4).keys_of_owner(first) == {first, key + 1}
+        assert (one.writes(), one.paths[failed].is_enabled) == ({True}, True), "writes may wait on the failed path"
+    SharedDisk(two, 4).take(TWO, SharedDisk(two).reservation().key)
     assert one.writes() == {False}, "the failed path had an older key"
+
+
+@pytest.mark.parametrize("failed", [0, 1])
+def test_path_that_returns_gets_the_new_key_without_a_pause_in_its_use(target: Target, failed: int) -> None:
+    disk, first = two_paths(target, "one"), ONE << 4
+    SharedDisk(disk, 4).take(first, 0)
+    disk.paths[failed].is_plugged = False
+    SharedDisk(disk, 4).renew(first, first + 1)
+    disk.paths[failed].is_plugged = True
+    disk.paths[failed].disable = lambda: pytest.fail("it may be the only path")  # type: ignore[method-assign]
+    SharedDisk(disk, 4).renew(first + 1, first + 2)
+    assert SharedDisk(disk).keys() == (first + 2, first + 2)
+
+
+@pytest.mark.parametrize("failed", [0, 1])
+@pytest.mark.parametrize("new_key", [TWO, 0])
+def test_owner_hands_over_or_releases_although_a_failed_path_has_an_older_key(
+    target: Target, failed: int, new_key: int
+) -> None:
+    disk, first = two_paths(target, "one"), ONE << 4
+    SharedDisk(disk, 4).take(first, 0)
+    disk.paths[failed].is_plugged = False
+    SharedDisk(disk, 4).renew(first, first + 1)
+    held = SharedDisk(disk).reservation().key
+    if new_key:
+        SharedDisk(disk, 4).hand_over(held, new_key)
+    else:
+        SharedDisk(disk, 4).release(held)
+    assert (SharedDisk(disk).reservation().key, disk.keys_of_new_paths) == (new_key, None)
 
 
 @pytest.mark.parametrize("failed", [0, 1])

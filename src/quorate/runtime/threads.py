@@ -10,6 +10,7 @@ it returns. Long computations belong in a worker process (`ports.worker`).
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import contextlib
 import threading
 import time
@@ -125,4 +126,18 @@ def start_thread(work: Callable[[], T], name: str = "", *, daemon: bool = False)
             loop.call_soon_threadsafe(settle)
 
     threading.Thread(target=run, name=name, daemon=daemon).start()
+    return done
+
+
+def start_blocking_call(work: Callable[[], T], name: str) -> concurrent.futures.Future[T]:
+    """Run `work` in a daemon thread, for a caller without an event loop that may stop waiting for it."""
+    done: concurrent.futures.Future[T] = concurrent.futures.Future()
+
+    def run() -> None:
+        try:
+            done.set_result(work())
+        except BaseException as raised:  # noqa: BLE001 - it is passed on to the thread that waits
+            done.set_exception(raised)
+
+    threading.Thread(target=run, name=name, daemon=True).start()
     return done

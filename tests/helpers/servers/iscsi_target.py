@@ -16,6 +16,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from quorate.adapters.scsi.commands import ScsiResponse, ScsiStatus, ScsiTransport
+from quorate.adapters.scsi.reservations import KeyPattern
 
 TARGET = "iqn.2026-11.test.quorate:disk"
 DISK_BYTES = 16 << 20
@@ -135,6 +136,9 @@ class Cable:
         self.before()
         self.is_enabled = False
 
+    def keep_disabled(self) -> None:
+        """Do nothing, because this cable forgets nothing."""
+
     def enable(self) -> None:
         self.before()
         self.is_enabled = True
@@ -152,10 +156,14 @@ class OpenDisk:
     def __init__(self, *sessions: ScsiTransport) -> None:
         self.paths = [Cable(session) for session in sessions]
         self.is_multipath = len(sessions) > 1
+        self.keys_of_new_paths: KeyPattern | None = None
 
     def writes(self) -> set[bool]:
         """Write over each path that the kernel would use if all cables were plugged. Return if the disk accepts it."""
         return {write(path.session) == ScsiStatus.GOOD for path in self.paths if path.is_enabled}
+
+    def register_future_paths(self, keys: KeyPattern | None) -> None:
+        self.keys_of_new_paths = keys
 
     def wait_for_writes(self) -> None:
         """Do nothing."""

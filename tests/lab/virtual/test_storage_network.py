@@ -215,17 +215,38 @@ def test_writer_gets_no_error_when_paths_return_and_fail(machines: Machines) -> 
     assert [writable_paths(machines, node, QUORUM) for node in (first, 3 - first)] == [2, 0]
 
 
-def test_new_path_gets_the_key_and_nothing_is_lost(machines: Machines) -> None:
-    """After a new login, the disk does not know the path. The writer can get an error, and the group can restart."""
-    _, second = settle(machines)
-    move(machines, second)
-    with writing(machines, second) as writer:
-        machines.run(second, "iscsiadm -m node -p 10.77.5.3 --logout; iscsiadm -m node -p 10.77.5.3 --login")
-        wait_for_paths(machines)
-        machines.until("the path has the key", lambda: writable_paths(machines, second, DATA) == 2)
-        settle(machines)
-        with writing(machines, node := owner(machines)):
-            writer.check_on(node)
+def quorum_member(machines: Machines, node: int) -> str:
+    """Return the ID of the etcd process that has the quorum disk."""
+    return machines.run(node, "pgrep -f 'data-dir.*/proc/self/f[d]'")
+
+
+def test_new_path_has_the_key_before_multipath_uses_it(machines: Machines) -> None:
+    """After a new login, the disk does not know the path. Its key comes from udev: no renewal can be that early."""
+    first, _ = settle(machines)
+    move(machines, first)
+    member = quorum_member(machines, first)
+    with writing(machines, first) as writer:
+        for portal in ("10.77.5.3", "10.77.6.3"):
+            machines.run(first, f"iscsiadm -m node -p {portal} --logout; iscsiadm -m node -p {portal} --login")
+            wait_for_paths(machines)
+            assert [writable_paths(machines, first, disk) for disk in (DATA, QUORUM)] == [2, 2]
+            assert machines.run(first, "udevadm info --export-db | grep -c QUORATE_NEW_PATH").strip() != "0"
+            writer.wait_for_more()
+        writer.check_on(first)
+    assert quorum_member(machines, first) == member
+
+
+def test_quorum_disk_stays_with_its_holder_when_either_path_fails(machines: Machines) -> None:
+    first, _ = settle(machines)
+    member = quorum_member(machines, first)
+    for network in ("san1", "san2"):
+        machines.lab.partition(first, 3, networks=(network,))
+        machines.quorate("cluster", "set", f"description=written without {network}")
+        machines.until("the path has failed", lambda: active_paths(machines, first) == 2)
+        machines.lab.heal()
+        assert settle(machines)[0] == first
+    assert quorum_member(machines, first) == member
+    assert [writable_paths(machines, node, QUORUM) for node in (first, 3 - first)] == [2, 0]
 
 
 def test_owner_that_is_cut_off_while_it_writes_loses_nothing(machines: Machines) -> None:

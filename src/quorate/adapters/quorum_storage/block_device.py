@@ -27,11 +27,16 @@ from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
 from quorate.ports.quorum_storage import ClaimRefused, ClaimState, RaftPosition, StorageClaim, StorageLost
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import start_blocking_call
 
 MOUNT_TIMEOUT_S: Final = 60.0
 """Mount timeout in seconds. It allows for a journal replay after the holder lost power."""
+PATH_FAILOVER_TIMEOUT_S: Final = 60.0
+"""Seconds for which a write may wait for multipath. With Debian's settings for iSCSI, it waits about 15 s."""
 KEY_RENEWALS_PER_IO_TIMEOUT: Final = 4
-RENEWAL_COUNTER_MODULUS: Final = 1 << 16
+RENEWAL_COUNTER_BITS: Final = 16
+RENEWAL_COUNTER_MODULUS: Final = 1 << RENEWAL_COUNTER_BITS
 CLAIM_ID_MODULUS: Final = 1 << 12
 
 
@@ -108,6 +113,12 @@ class QuorumFileSystem(Protocol):
         ...
 
 
+class _ProgressWrite(LocalValue):
+    done: concurrent.futures.Future[None]
+    progress: RaftPosition
+    started_at: float
+
+
 class BlockDeviceStorage:
     """Implements `QuorumStorage` on a shared block device, with SCSI-3 persistent reservations.
 
@@ -120,6 +131,7 @@ class BlockDeviceStorage:
         """`open_disk` opens the device for each operation. `timeout_s` is the I/O timeout."""
         self._open_disk = open_disk
         self._renewal_s = timeout_s / KEY_RENEWALS_PER_IO_TIMEOUT
+        self._write: _ProgressWrite | None = None
         self.medium = medium
         self.worker = StorageIoThread("quorum storage", timeout_s)
 
@@ -133,17 +145,15 @@ class BlockDeviceStorage:
         Raises StorageLost if the device is unreachable, or if something else on this node is using it.
         """
 
-        def probe() -> ReservationKey | None:
+        def probe() -> tuple[ReservationKey | None, StorageClaim | None]:
             if not self.medium.descriptors:
                 self.medium.require_unused()
                 with self._reservations() as reservations:
                     reservations.enable_paths()
-            return self._read_reservation()
+            return self._read_claim()
 
-        seen = await self.worker.run(probe)
-        if seen is None or not seen.node:
-            return ClaimState(None, yielded=seen is not None, locked=False)
-        return ClaimState(_claim_of(seen), yielded=False, locked=False)
+        seen, claim = await self.worker.run(probe)
+        return ClaimState(claim, yielded=seen is not None and claim is None, locked=False)
 
     async def claim(
         self,
@@ -164,11 +174,11 @@ class BlockDeviceStorage:
             secrets.randbelow(CLAIM_ID_MODULUS),
             secrets.randbelow(RENEWAL_COUNTER_MODULUS),
         )
-        seen = await self.worker.run(self._read_reservation)
+        seen, seen_claim = await self.worker.run(self._read_claim)
         if seen is not None and seen.cluster != first_key.cluster:
             raise ClaimRefused(error("quorum_disk_reserved", key=f"{seen.number:#x}"))
-        if seen is not None and seen.node and _claim_of(seen) != unchanged_claim:
-            raise ClaimRefused(error("quorum_storage_claim_moves", node=seen.node))
+        if seen_claim is not None and seen_claim != unchanged_claim:
+            raise ClaimRefused(error("quorum_storage_claim_moves", node=seen_claim.node))
         # Once reserved, a leftover mount could overwrite what other nodes have written since.
         await self.worker.run(self.medium.require_unused)
         try:
@@ -186,7 +196,7 @@ class BlockDeviceStorage:
     @contextlib.contextmanager
     def _reservations(self) -> Iterator[SharedDisk]:
         with contextlib.closing(self._open_disk()) as disk:
-            yield SharedDisk(disk)
+            yield SharedDisk(disk, RENEWAL_COUNTER_BITS)
 
     def _check(self) -> tuple[Problem, ...]:
         try:
@@ -204,6 +214,16 @@ class BlockDeviceStorage:
         with self._reservations() as reservations:
             key = reservations.reservation().key
         return ReservationKey.from_number(key) if key else None
+
+    def _read_claim(self) -> tuple[ReservationKey | None, StorageClaim | None]:
+        """Return the key that holds the reservation, and its claim unless the disk was released."""
+        seen = self._read_reservation()
+        if seen is None or not seen.node:
+            return seen, None
+        with self._reservations() as reservations:
+            # A failed path can keep the reservation with its old counter, while the other paths count on.
+            renewal = sum(key % RENEWAL_COUNTER_MODULUS for key in reservations.keys_of_owner(seen.number))
+        return seen, StorageClaim("", seen.node, f"{seen.start:x}", renewal, RaftPosition())
 
     def _take_reservation(self, key: ReservationKey, previous: ReservationKey | None) -> None:
         try:
@@ -242,11 +262,35 @@ class BlockDeviceStorage:
         with self._reservations() as reservations:
             reservations.renew(key.number, key.renewed().number)
 
+    def save_progress(self, claim: StorageClaim) -> RaftPosition | None:
+        """Store the Raft position of `claim`. Return the position that was stored, or None if the write still waits.
+
+        A write can wait on a silent path until multipath repeats it on another one. The key must be renewed meanwhile,
+        so a later call returns its result. Raises OSError after `PATH_FAILOVER_TIMEOUT_S`.
+        """
+        if self._write is None:
+            block = claim_block.encode(claim, yielded=False)
+            writing = start_blocking_call(lambda: self.medium.write_progress(block), "quorum disk write")
+            self._write = _ProgressWrite(writing, claim.progress, boot_time_s())
+            with contextlib.closing(self._open_disk()) as disk:
+                concurrent.futures.wait([writing], self._renewal_s if disk.is_multipath else None)
+        write = self._write
+        if write.done.done():
+            self._write = None
+            write.done.result()
+            return write.progress
+        if boot_time_s() - write.started_at > PATH_FAILOVER_TIMEOUT_S:
+            raise OSError(f"a write has waited for {PATH_FAILOVER_TIMEOUT_S:g} s")
+        return None
+
     def release_control(self, key: ReservationKey, *, permanently: bool) -> None:
         """Unmount the quorum disk. If `key` still holds the reservation, let other nodes take over immediately.
 
         The renewal counter in `key` may be stale, and is ignored: a renewal that timed out may still have succeeded.
         """
+        if self._write is not None:  # it uses the mount
+            concurrent.futures.wait([self._write.done])
+            self._write = None
         held = None
         with contextlib.suppress(OSError, ScsiError):
             held = self._read_reservation()
@@ -259,7 +303,7 @@ class BlockDeviceStorage:
             if permanently:
                 reservations.release(held.number)
             else:
-                reservations.renew(held.number, held.as_released().number)
+                reservations.hand_over(held.number, held.as_released().number)
 
 
 class ReservedDevice:
@@ -277,21 +321,19 @@ class ReservedDevice:
         """Renew the reservation key, and store the etcd member's Raft position if it advanced. Raises StorageLost."""
         if self._lost:
             raise StorageLost("this node does not control the quorum storage any more")
-        last_progress = max(progress, self.claim.progress)
         key = self._key.renewed()
-        claim = StorageClaim(self.claim.cluster, self.claim.node, self.claim.start, key.renewal, last_progress)
+        claim = replace(self.claim, renewal=key.renewal)
 
-        def work() -> None:
+        def work() -> RaftPosition | None:
             self._device.renew_key(self._key)
-            if last_progress != self.claim.progress:
-                self._device.medium.write_progress(claim_block.encode(claim, yielded=False))
+            return self._device.save_progress(replace(claim, progress=progress)) if progress > claim.progress else None
 
         try:
-            await self._device.worker.run(work)
+            stored = await self._device.worker.run(work)
         except StorageLost:
             self._lost = True
             raise
-        self._key, self.claim = key, claim
+        self._key, self.claim = key, replace(claim, progress=stored or claim.progress)
 
     async def has_member(self, name: str) -> bool:
         """Return True if the etcd member's directory exists. Raises StorageLost if the mount is gone."""
@@ -319,7 +361,3 @@ def _parse_record(block: bytes) -> tuple[StorageClaim, bool] | None:
         return claim_block.decode(block)
     except claim_block.CorruptClaimBlock as problem:
         raise ClaimRefused(error("quorum_storage_damaged", problem=problem)) from problem
-
-
-def _claim_of(key: ReservationKey) -> StorageClaim:
-    return StorageClaim("", key.node, f"{key.start:x}", key.renewal, RaftPosition())

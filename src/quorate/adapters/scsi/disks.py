@@ -10,16 +10,22 @@ import stat
 import struct
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from pathlib import Path
 from typing import Final, Protocol
 
 from quorate.adapters import file_systems
 from quorate.adapters.scsi.commands import ScsiResponse, ScsiTransport
+from quorate.adapters.scsi.new_paths import set_udev_rule
+from quorate.adapters.scsi.reservations import KeyPattern
 from quorate.adapters.scsi.sg_device import SgDevice
+from quorate.adapters.scsi.silent_paths import WatchedPath
 
 MULTIPATHD_SOCKET: Final = "\0/org/kernel/linux/storage/multipathd"
 DISABLED_PATHS_DIRECTORY: Final = Path("/run/quorate/disabled-paths")
+
+PATH_PATIENCE_FRACTION: Final = 1 / 3
+"""The part of the command timeout after which a multipath path counts as silent, if another path responds."""
 
 _LENGTH: Final = struct.Struct("N")
 _MAX_BYTES: Final = 200
@@ -30,6 +36,10 @@ class DiskPath(ScsiTransport, Protocol):
 
     def disable(self) -> None:
         """Mark this multipath path as failed, and wait for its pending writes. Reservation commands still work."""
+        ...
+
+    def keep_disabled(self) -> None:
+        """Disable the path again if it was disabled, because multipathd forgets that when it restarts."""
         ...
 
     def enable(self) -> None:
@@ -48,6 +58,13 @@ class Disk(Protocol):
     @property
     def is_multipath(self) -> bool:
         """True for a device-mapper multipath disk, even if it currently has only one path."""
+        ...
+
+    def register_future_paths(self, keys: KeyPattern | None) -> None:
+        """Give each new multipath path the key that holds the reservation, if it is in `keys`. None ends that.
+
+        May raise OSError.
+        """
         ...
 
     def wait_for_writes(self) -> None:
@@ -73,7 +90,7 @@ def open_disk(disk: str, *, timeout_s: float, exclusive: bool = False) -> Disk:
     if not stat.S_ISBLK(status.st_mode):
         raise DiskNotReservable(f"{disk} is no block device")
     sysfs_path = Path(f"/sys/dev/block/{os.major(status.st_rdev)}:{os.minor(status.st_rdev)}")
-    return _OpenDisk(disk, multipath_paths(disk, sysfs_path), timeout_s, exclusive=exclusive)
+    return _OpenDisk(disk, sysfs_path, timeout_s, exclusive=exclusive)
 
 
 def multipath_paths(disk: str, sysfs_path: Path) -> list[Path] | None:
@@ -113,13 +130,23 @@ def _dm_uuid(sysfs_path: Path) -> str:
 
 
 class _OpenDisk:
-    def __init__(self, disk: str, paths: list[Path] | None, timeout_s: float, *, exclusive: bool) -> None:
+    def __init__(self, disk: str, sysfs_path: Path, timeout_s: float, *, exclusive: bool) -> None:
+        paths = multipath_paths(disk, sysfs_path)
         self._name = disk
+        self._wwid = _dm_uuid(sysfs_path).removeprefix("mpath-")
         self._device = SgDevice(Path(disk), timeout_s=timeout_s, exclusive=exclusive)
         self.is_multipath = paths is not None
+        devices: dict[Hashable, ScsiTransport] = {path.name: _PathDevice(path, timeout_s) for path in paths or ()}
+        patience_s = timeout_s * PATH_PATIENCE_FRACTION
         self.paths: Sequence[DiskPath] = (
-            [_OnlyPath(self._device)] if paths is None else [_OneOfPaths(path, timeout_s) for path in paths]
+            [_OnlyPath(self._device)]
+            if paths is None
+            else [_OneOfPaths(path, WatchedPath(path.name, devices, patience_s), timeout_s) for path in paths]
         )
+
+    def register_future_paths(self, keys: KeyPattern | None) -> None:
+        if self.is_multipath:
+            set_udev_rule(self._wwid, keys)
 
     def wait_for_writes(self) -> None:
         file_systems.wait_until_idle(self._name, file_systems.device_number(self._name))
@@ -135,15 +162,17 @@ class _OnlyPath:
     def disable(self) -> None:
         raise OSError(errno.ENOTSUP, "the only path to a disk cannot be disabled")
 
+    def keep_disabled(self) -> None:
+        """Do nothing, because the path is never disabled."""
+
     def enable(self) -> None:
         """Do nothing, because the path is never disabled."""
 
 
-class _OneOfPaths:
+class _PathDevice:
     def __init__(self, sysfs_path: Path, timeout_s: float) -> None:
         self._sysfs_path = sysfs_path
         self._timeout_s = timeout_s
-        self._multipathd = MultipathdClient(timeout_s)
 
     def send(self, command: bytes, data: bytes) -> ScsiResponse:
         with contextlib.closing(self._open()) as device:
@@ -153,6 +182,20 @@ class _OneOfPaths:
         with contextlib.closing(self._open()) as device:
             return device.receive(command, count_bytes)
 
+    def _open(self) -> SgDevice:
+        name, state = self._sysfs_path.name, (self._sysfs_path / "device/state").read_text().strip()
+        if state != "running":  # the kernel would let the command wait until the path is back
+            raise OSError(errno.ENOLINK, f"the path {name} is {state}")
+        return SgDevice(Path("/dev", name), timeout_s=self._timeout_s)
+
+
+class _OneOfPaths:
+    def __init__(self, sysfs_path: Path, transport: ScsiTransport, timeout_s: float) -> None:
+        self.send, self.receive = transport.send, transport.receive
+        self._sysfs_path = sysfs_path
+        self._timeout_s = timeout_s
+        self._multipathd = MultipathdClient(timeout_s)
+
     def disable(self) -> None:
         self._multipathd.disable(self._sysfs_path.name)
         deadline_s = time.monotonic() + self._timeout_s
@@ -161,14 +204,11 @@ class _OneOfPaths:
                 raise OSError(errno.ETIMEDOUT, f"the path {self._sysfs_path.name} still writes")
             time.sleep(0.001)
 
+    def keep_disabled(self) -> None:
+        self._multipathd.keep_disabled(self._sysfs_path.name)
+
     def enable(self) -> None:
         self._multipathd.enable(self._sysfs_path.name)
-
-    def _open(self) -> SgDevice:
-        name, state = self._sysfs_path.name, (self._sysfs_path / "device/state").read_text().strip()
-        if state != "running":  # the kernel would let the command wait until the path is back
-            raise OSError(errno.ENOLINK, f"the path {name} is {state}")
-        return SgDevice(Path("/dev", name), timeout_s=self._timeout_s)
 
 
 # Disable and enable multipath paths with multipathd's `fail path` and `reinstate path`. multipathd does not check a
@@ -189,6 +229,11 @@ class MultipathdClient:
         self._markers.mkdir(mode=0o700, parents=True, exist_ok=True)
         (self._markers / path).touch()
         self._send_command(f"fail path {path}")
+
+    def keep_disabled(self, path: str) -> None:
+        """Fail a path again if `disable` has failed it. Do nothing for any other path."""
+        if (self._markers / path).exists():
+            self._send_command(f"fail path {path}")
 
     def enable(self, path: str) -> None:
         """Reinstate a multipath path that `disable` has failed. Do nothing for any other path."""

@@ -14,10 +14,22 @@ from quorate.adapters.scsi.commands import (
     ScsiTransport,
     ServiceAction,
 )
+from quorate.model.base import LocalValue
 from quorate.model.text.formatting import humanize_identifier
 
 MAX_COMMAND_ATTEMPTS: Final = 8
 """Maximum attempts per command. A device reports UNIT ATTENTION once per event, and can briefly be BUSY."""
+
+
+class KeyPattern(LocalValue):
+    """The reservation keys of one owner: `prefix`, followed by any renewal counter of `counter_bits` bits."""
+
+    prefix: int
+    counter_bits: int
+
+    def __contains__(self, key: int) -> bool:
+        """Return True if `key` is one of these keys."""
+        return key != 0 and key >> self.counter_bits == self.prefix
 
 
 class ReservationClient:

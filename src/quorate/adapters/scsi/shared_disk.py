@@ -5,6 +5,8 @@ A multipath disk accepts writes from every path with a registered key. Three rul
 1. A new owner removes all other keys before it writes.
 2. To add a path while using the disk, a node first disables I/O on that path, and then registers its key there.
 3. The node re-enables that path only if the node still holds the reservation.
+
+`new_paths` follows the same rules for a path that multipathd does not use yet.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ from typing import Final, TypeVar
 
 from quorate.adapters.scsi.commands import Reservation, ReservationConflict, ReservationType, ScsiError
 from quorate.adapters.scsi.disks import Disk, DiskPath
-from quorate.adapters.scsi.reservations import ReservationClient
+from quorate.adapters.scsi.reservations import KeyPattern, ReservationClient
 
 T = TypeVar("T")
 
@@ -25,9 +27,14 @@ MAX_PREEMPT_ROUNDS: Final = 8
 
 
 class SharedDisk:
-    """Reads and changes the reservation of an open disk. All methods raise OSError and ScsiError."""
+    """Reads and changes the reservation of an open disk. All methods raise OSError and ScsiError.
 
-    def __init__(self, disk: Disk) -> None:
+    Keys that differ only in their last `counter_bits` bits, a renewal counter, belong to the same owner.
+    """
+
+    def __init__(self, disk: Disk, counter_bits: int = 0) -> None:
+        self._disk = disk
+        self._counter_bits = counter_bits
         self._paths = disk.paths
         self._is_multipath = disk.is_multipath
         self._reservation_type = ReservationType.REGISTRANTS if disk.is_multipath else ReservationType.HOLDER
@@ -41,6 +48,10 @@ class SharedDisk:
     def keys(self) -> tuple[int, ...]:
         """Return the registered reservation keys, one entry for each I/O path of each machine."""
         return self._on_any(ReservationClient.keys)
+
+    def keys_of_owner(self, key: int) -> set[int]:
+        """Return the registered keys that belong to the same owner as `key`. A failed path keeps an older one."""
+        return {other for other in self.keys() if other in self._pattern(key)}
 
     def working_path(self) -> ReservationClient:
         """Return a reservation client for one of the disk's I/O paths that has just responded."""
@@ -63,42 +74,52 @@ class SharedDisk:
             raise ReservationConflict("another key has the reservation")
         _try_each(self._failed, lambda path: path.disable())  # the disk would refuse their writes when they are back
         _try_each(self._working(), lambda path: path.enable())
+        self._register_future_paths(self._pattern(key))
 
     def verify_reservation(self, key: int) -> bool:
         """Return True if `key` still holds the SCSI reservation. If so, also register `key` on new multipath paths."""
         try:
             if self._is_multipath:
                 self.renew(key, key)
+                _try_each(self._failed, lambda path: path.keep_disabled())
                 return True
         except ReservationConflict:
             return False
         return self.reservation().key == key
 
     def renew(self, key: int, new_key: int) -> None:
-        """Replace the reservation key `key` with `new_key`, and register `new_key` on multipath paths without a key.
+        """Replace `key` with `new_key` of the same owner, and register `new_key` on multipath paths without a key.
 
-        Raises ReservationConflict if `key` no longer holds the reservation.
+        A failed path keeps its key, and the reservation if it has it, because writes may still wait on that path.
+        Raises ReservationConflict if the owner no longer holds the reservation.
         """
         if not self._is_multipath:
             self._on_any(lambda path: path.change_key(key, new_key))
             return
-        without_key = self._on_each(lambda path: path.change_key(key, new_key))
-        # If the path that holds the reservation has failed, another path with the key takes it.
-        if new_key != key and without_key != self._working() and self.reservation().key == key:
-            _try_each(self._failed, lambda path: path.disable())
-            self._on_registered(lambda path: path.preempt_without_abort(new_key, key))
+        without_key = self._replace_keys(key, new_key)
         self._require_reservation(new_key)
         if disabled := _try_each(without_key, lambda path: path.disable()):
             self._on_each(lambda path: path.register(new_key), disabled)
             self._require_reservation(new_key)
         unregistered = set(without_key) - set(disabled)
         _try_each((path for path in self._working() if path not in unregistered), lambda path: path.enable())
+        self._register_future_paths(self._pattern(new_key))
+
+    def hand_over(self, key: int, new_key: int) -> None:
+        """Pass the reservation from `key` to `new_key`, of another owner. Stop all writes before calling this."""
+        self._register_future_paths(None)
+        self._replace_keys(key, new_key)
+        if (holder := self.reservation().key) in self._pattern(key):  # its path has failed
+            self._on_registered(lambda path: path.preempt_without_abort(new_key, holder))
 
     def release(self, key: int) -> None:
         """Release the SCSI reservation if `key` holds it, and unregister `key`. Stop all writes before calling this."""
+        self._register_future_paths(None)
         try:
             with contextlib.suppress(ReservationConflict):
-                if self._is_multipath:  # this also removes the key of paths that have failed
+                if self._is_multipath:
+                    self._replace_keys(key, key)
+                    # This also removes the key of paths that have failed.
                     self._on_registered(lambda path: path.preempt_without_abort(key, key))
                 self._on_registered(lambda path: path.release(key))
             self._on_each(lambda path: path.change_key(key, 0))
@@ -126,9 +147,23 @@ class SharedDisk:
 
         A key that stayed registered would still permit writes to a multipath disk.
         """
-        if self.reservation().key != key:
+        if self.reservation().key not in self._pattern(key):
             self._on_each(lambda path: path.change_key(key, 0))
             raise ReservationConflict("another key has the reservation")
+
+    def _replace_keys(self, key: int, new_key: int) -> list[DiskPath]:
+        """Give `new_key` to each path that has a key of the owner of `key`. Return the working paths that have none."""
+        without_key = self._on_each(lambda path: path.change_key(key, new_key))
+        for older in self.keys_of_owner(key) - {key} if without_key else ():
+            without_key = self._on_each(partial(ReservationClient.change_key, key=older, new_key=new_key), without_key)
+        return without_key
+
+    def _pattern(self, key: int) -> KeyPattern:
+        return KeyPattern(key >> self._counter_bits, self._counter_bits)
+
+    def _register_future_paths(self, keys: KeyPattern | None) -> None:
+        with contextlib.suppress(OSError):  # then the next renewal registers a new path
+            self._disk.register_future_paths(keys)
 
     def _over(self, path: DiskPath) -> ReservationClient:
         return ReservationClient(path, self._reservation_type)
