@@ -351,10 +351,11 @@ class Server:
             raise ResourceFailed(f"the state of the database cannot be read: {result.error}")
         return parse_control_data(result.output)
 
-    async def stop(self) -> bool:
+    async def stop(self, *, archives: bool = True) -> bool:
         """Stop the server cleanly. Return False if it timed out and was killed.
 
-        Signal only the postmaster, because the WAL senders must still deliver the remaining WAL to the standbys.
+        Signal only the postmaster, because the WAL senders must still deliver the remaining WAL to the standbys. With
+        `archives`, the archiver gets `ARCHIVER_GRACE_S` for the last WAL segments. Otherwise it is ended at once.
         """
         if not self._runs:
             return True
@@ -373,7 +374,7 @@ class Server:
             self._context.log(f"the main process of PostgreSQL cannot be reached: {refusal}", level="warning")
             await self.kill()
             return False
-        ended = await_with_timeout(self.settings.stop_timeout_ms / 1000, self._wait_for_exit())
+        ended = await_with_timeout(self.settings.stop_timeout_ms / 1000, self._wait_for_exit(archives=archives))
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:
@@ -382,7 +383,9 @@ class Server:
             await self.kill()
         return True
 
-    async def _wait_for_exit(self) -> None:
+    async def _wait_for_exit(self, *, archives: bool) -> None:
+        if not archives:
+            await self._end_archiver()
         waited_s = 0.0
         while not self._ended.is_set():
             try:
@@ -392,9 +395,13 @@ class Server:
                 with contextlib.suppress(HoldRefused, ResourceFailed):  # the stop then only takes longer
                     await self.run(*shell_command(KILL_PREAUTH_BACKENDS_SCRIPT, f"{self._socket}.lock", self.binary))
                     if waited_s >= ARCHIVER_GRACE_S:
-                        await self.run(*shell_command(KILL_ARCHIVER_SCRIPT, self.settings.data_directory))
+                        await self._end_archiver()
                     elif (await self.control_data()).is_shut_down:
                         waited_s += PREAUTH_BACKEND_GRACE_S
+
+    async def _end_archiver(self) -> None:
+        with contextlib.suppress(HoldRefused, ResourceFailed):
+            await self.run(*shell_command(KILL_ARCHIVER_SCRIPT, self.settings.data_directory))
 
     async def kill(self) -> None:
         """Kill the server and its helper programs.
