@@ -145,3 +145,16 @@ async def test_job_that_trusts_the_ca_is_named_until_it_has_the_new_one(rest: Re
     shutil.copy(rest.pki / "node-ca.pem", directory)
     await scrape(directory, "node-ca.pem", api)
     assert await warnings(rest) == []
+
+
+async def test_node_with_a_new_address_is_named_until_prometheus_has_its_new_certificate(rest: Rest) -> None:
+    await scrape(directory := await issue(rest), "nodes.pem")
+    paths, node = FilePaths(rest.root), node_spec(1)
+    certificate = self_signed_certificate(paths, replace(node, addresses={"new": "192.0.2.7", **node.addresses}))
+    assert not await rest.server.listen([], paths.self_signed_certificate)
+    port = rest.world.view.metrics_endpoints[1].record.port
+    await rest.world.put((keys.node_status_key(1, "metrics"), MetricsEndpoint(port=port, certificate=certificate)))
+    assert "does not monitor node1" in (await warnings(rest))[0]
+    await issue(rest)
+    await scrape(directory, "nodes.pem")
+    assert await warnings(rest) == []

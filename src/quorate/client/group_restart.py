@@ -112,6 +112,7 @@ class GroupRestart:
     async def _unready(self, nodes: set[str]) -> list[Problem]:
         found = await self._connection.send(api.CHECK_READINESS(self._group.name.partition("@")[0]))
         faults = [(one.node, _finding_text(it)) for one in found.nodes for it in one.findings if it.result == "failed"]
+        faults += [(node, "its readiness check has not finished in time") for node in found.late]
         suffix = "@{}" if self._group.instances else ""
         return [
             error("instance_not_ready", instance=self._group.name + suffix.format(node), why=why)

@@ -197,7 +197,9 @@ class ApiServer:
         if config is None or unauthenticated is None or self._paths is None:
             return []  # this server has no TLS
         if self_signed is not None:
-            tls = self._self_signed_tls = server_tls_context(replace(self._paths, certificate=self_signed))
+            tls = self._self_signed_tls or server_tls_context(replace(self._paths, certificate=self_signed))
+            tls.load_cert_chain(self_signed, self._paths.key)  # also for the listeners of an earlier call
+            self._self_signed_tls = tls
 
         async def open_listener(endpoint: tuple[str, int]) -> Problem | None:
             try:

@@ -49,7 +49,8 @@ def scraper_warnings(view: ClusterView, now_s: float, *, leaving: int = 0, rotat
     For a change that is about to begin, `leaving` is the evicted node, and `rotates` says that the CA is replaced.
     """
     generation = (view.key_change.record.number if view.key_change is not None else 1) + rotates
-    current, found = metrics_endpoints(view).keys() - {leaving}, list[Problem]()
+    current = {node: endpoint.digest for node, endpoint in metrics_endpoints(view).items() if node != leaving}
+    found = list[Problem]()
     for record in _scrapers(view, now_s):
         user, where = record.name, f"user.{record.name}"
         if record.scraper_ca:
@@ -57,9 +58,11 @@ def scraper_warnings(view: ClusterView, now_s: float, *, leaving: int = 0, rotat
                 [warning("scraper_trusts_old_ca", where=where, user=user)] if record.scraper_ca < generation else []
             )
             continue
-        if missing := [node_name(view, node) for node in sorted(current - {*record.nodes})]:
+        if missing := [
+            node_name(view, node) for node, digest in current.items() if record.endpoints.get(str(node)) != digest
+        ]:
             found.append(warning("scraper_lacks_node", where=where, user=user, nodes=join_names(missing)))
-        if gone := [node for node in record.nodes if node == leaving or node in view.evicted]:
+        if gone := [node for node in map(int, record.endpoints) if node == leaving or node in view.evicted]:
             names = (view.evicted[node].record.name if node in view.evicted else node_name(view, node) for node in gone)
             found.append(warning("scraper_trusts_evicted_node", where=where, user=user, nodes=join_names([*names])))
     return found

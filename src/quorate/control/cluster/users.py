@@ -77,7 +77,7 @@ def issue_certificate(
         expires_s=int(change_context.at_s) + request.days * SECONDS_PER_DAY,
         days=request.days,
         author=change_context.author,
-        nodes=tuple(metrics_endpoints(view)),
+        endpoints={str(node): endpoint.digest for node, endpoint in metrics_endpoints(view).items()},
     )
     key = keys.USER + key_hash
     change = Transaction(
@@ -224,7 +224,8 @@ def scrape_targets(view: ClusterView, record: UserCertificate) -> tuple[ScrapeTa
     for node, endpoint in metrics_endpoints(view).items():
         host = next(iter(view.nodes[node].record.addresses.values()), "")
         address = f"{f'[{host}]' if ':' in host else host}:{endpoint.port}"
-        found += [ScrapeTarget(address=address, certificate=endpoint.certificate)] if node in record.nodes else []
+        if record.endpoints.get(str(node)) == endpoint.digest:
+            found.append(ScrapeTarget(address=address, certificate=endpoint.certificate))
     return tuple(found)
 
 

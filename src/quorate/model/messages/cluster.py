@@ -301,7 +301,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "scraper_lacks_node": Message(
         "Prometheus (user {user}) does not monitor {nodes}: it needs a new nodes.pem and targets.json",
-        cause="A node was added or replaced after the files were issued. The other nodes are still scraped.",
+        cause="After the files were issued, a node was added or replaced, or got another address or metrics port. The "
+        "other nodes are still scraped.",
         remedy="quorate user certificate {user!q} --role viewer --valid-for 1095d; then copy the new files to the "
         "Prometheus server",
     ),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+import hashlib
 from typing import Final, Literal
 
 from quorate.model.base import Value
@@ -39,8 +40,8 @@ class UserCertificate(Value, frozen=True, kw_only=True):
     """How long the certificate is valid after a renewal."""
     author: str = ""
     """The name of the user who issued the certificate."""
-    nodes: tuple[int, ...] = ()
-    """The numbers of the nodes whose self-signed certificates the user got together with this certificate."""
+    endpoints: dict[str, str] = {}
+    """The `digest` of each metrics endpoint that the user got together with this certificate, by node number."""
     scraper_ca: int | None = None
     """The generation of the CA that the user trusts when it scrapes metrics.
 
@@ -59,3 +60,8 @@ class MetricsEndpoint(Value, frozen=True, kw_only=True):
     """The TCP port. 0 if the node has none."""
     certificate: str = ""
     """The certificate in PEM format. It is valid only for the node's own addresses and name."""
+
+    @property
+    def digest(self) -> str:
+        """A short hash, which changes if a client needs new files to scrape this node."""
+        return hashlib.sha256(f"{self.port} {self.certificate}".encode()).hexdigest()[:16]

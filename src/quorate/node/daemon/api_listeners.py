@@ -87,10 +87,10 @@ class ApiListeners:
         node, file = self._context.local_spec().name, self._context.file_paths.log / "console.log"
         return warning("console_not_started", where=f"node.{node}", node=node, log=file)
 
-    async def listen_for_metrics(self) -> None:
-        """Listen on the metrics port, with this node's self-signed certificate. May raise OSError."""
+    async def listen_for_metrics(self, addresses: Iterable[str]) -> None:
+        """Open the metrics port at further addresses, and load the self-signed certificate. May raise OSError."""
         assert self._server is not None
-        endpoints = [(address, self._context.settings.metrics_port) for address in sorted(self._own_addresses)]
+        endpoints = [(address, self._context.settings.metrics_port) for address in sorted(addresses)]
         _log_problems(await self._server.listen(endpoints, self._context.file_paths.self_signed_certificate))
 
     def use_cluster_addresses(self, addresses: tuple[str, ...]) -> None:

@@ -601,7 +601,7 @@ class Postgresql(ReplicatedType):
             with contextlib.suppress(QueryFailed):  # shortens the shutdown while clients can still work
                 await wait_with_progress(self.context, "writing to the disk", self._server.query("CHECKPOINT"))
         # Clients wait during a switchover, and the next primary completes the archive of pgBackRest (decision 0251).
-        has_successor = self._is_primary and bool(self.context.moves_to() and self._server.settings.backup_options)
+        has_successor = self._is_primary and bool(self.context.moves_to and self._server.settings.backup_options)
         self._is_primary, self._is_standby, self._sealed_at = False, False, None
         self._disk_check.stop()
         await self._backups.stop_primary()

@@ -27,7 +27,10 @@ class MetricsEndpointTask:
     """Serves metrics with a certificate that depends on no shared key, so that a key rotation does not affect it."""
 
     def __init__(
-        self, context: NodeContext, api_started: Callable[[], Awaitable[object]], listen: Callable[[], Awaitable[None]]
+        self,
+        context: NodeContext,
+        api_started: Callable[[], Awaitable[object]],
+        listen: Callable[[set[str]], Awaitable[None]],
     ) -> None:
         self._context, self._api_started, self._listen = context, api_started, listen
         self.wake = StoreChangeWaiter((keys.member_key(context.node),), RETRY_INTERVAL_S)
@@ -36,11 +39,15 @@ class MetricsEndpointTask:
         """Open the port, and keep this node's report of it current. Never returns."""
         context, endpoint = self._context, MetricsEndpoint(port=0)
         await self._api_started()
-        if port := context.settings.metrics_port:
-            certificate = await in_thread(self_signed_certificate, context.file_paths, context.local_spec())
-            endpoint = MetricsEndpoint(port=port, certificate=certificate)
-            await self._listen()
+        addresses, listening = list[str](), set[str]()
         while True:
+            node = context.local_spec()
+            if (port := context.settings.metrics_port) and addresses != list(node.addresses.values()):
+                addresses = list(node.addresses.values())
+                certificate = await in_thread(self_signed_certificate, context.file_paths, node)
+                endpoint = MetricsEndpoint(port=port, certificate=certificate)
+                await self._listen({*addresses} - listening)
+                listening.update(addresses)
             known = context.view.metrics_endpoints.get(context.node)
             if context.is_up() and (known is None or known.record != endpoint):
                 with contextlib.suppress(StoreError):  # the next round tries again
