@@ -151,7 +151,7 @@ def test_rolling_restart_moves_the_address_once_and_a_reload_never(lab: Lab) -> 
     reloaded = quorate(lab, 1, "resource", "restart", "proxy@node2/server", "--reload")
     refused = quorate(lab, 1, "group", "restart", "proxy")
     assert (reloaded.returncode, "cannot reload" in reloaded.stderr) == (1, True), reloaded.stderr
-    assert (refused.returncode, "proxy@node2 might not start again" in refused.stderr) == (2, True), refused.stderr
+    assert (refused.returncode, "proxy@node2 would not start again" in refused.stderr) == (2, True), refused.stderr
     assert (answering(lab), assignment(lab, 1), processes(lab, *NODES)) == (owner, number, before)
 
     for node in NODES:

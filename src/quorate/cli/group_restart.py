@@ -16,6 +16,8 @@ def restart_in_steps(session: Session, group: GroupView, *, reload: bool, ignore
     """Restart the instances of a cloned group or reload the units of a group, and exit. May raise Refused."""
     restart = GroupRestart(session.connection, group, reason=session.reason, reload=reload, ignore_locked=ignore_locked)
     planned = run_blocking(restart.plan())
+    for problem in restart.warnings:
+        print_problem(problem)
     if session.preview:
         echo_progress_line(f"the steps would be: {', '.join(step.words for step, _ in planned)}; the first:")
         session.finish(replace(planned[0][1], name=group.name), "")

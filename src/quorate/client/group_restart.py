@@ -41,6 +41,8 @@ class GroupRestart:
         """The instances that are left, or the group itself if it is not cloned."""
         self._steps = list[Step]()
         """The steps that are left for the first target."""
+        self.warnings: tuple[Problem, ...] = ()
+        """What `plan` could not check."""
 
     async def plan(self) -> list[tuple[Step, ChangeResponse]]:
         """Return the steps with their dry runs. Raise Refused with all obstacles, before anything has changed."""
@@ -112,7 +114,8 @@ class GroupRestart:
     async def _unready(self, nodes: set[str]) -> list[Problem]:
         found = await self._connection.send(api.CHECK_READINESS(self._group.name.partition("@")[0]))
         faults = [(one.node, _finding_text(it)) for one in found.nodes for it in one.findings if it.result == "failed"]
-        faults += [(node, "its readiness check has not finished in time") for node in found.late]
+        if late := [node for node in found.late if node in nodes]:
+            self.warnings = (warning("readiness_not_renewed", group=found.group, nodes=join_names(late)),)
         suffix = "@{}" if self._group.instances else ""
         return [
             error("instance_not_ready", instance=self._group.name + suffix.format(node), why=why)

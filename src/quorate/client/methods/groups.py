@@ -8,6 +8,7 @@ from typing import Unpack
 from quorate.client.changes import DEFAULT_WAIT_TIMEOUT_S, Options, Pending, Properties, Subject, as_names
 from quorate.client.errors import ChangeFailed, NotFinished
 from quorate.client.modes import M, method
+from quorate.model.base import replace
 from quorate.schema import api
 from quorate.schema.availability import AvailabilityList
 from quorate.schema.changes import ChangeResponse, PropertyChange, RenameRequest
@@ -169,7 +170,7 @@ class Groups(Subject[M]):
         changed = await restart.run(timeout_s, lambda _: None)
         if changed.outcome != "done":
             raise (NotFinished if changed.outcome == "pending" else ChangeFailed)(changed.problems)
-        return changed
+        return replace(changed, warnings=(*restart.warnings, *changed.warnings))
 
     @method
     async def move(

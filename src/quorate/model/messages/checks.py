@@ -73,6 +73,13 @@ PROBLEMS: Final[Messages] = {
         cause="A check that was requested in the console has found a fault, or has not finished in time.",
         remedy="correct that, and check again: quorate validate --group {group!q}",
     ),
+    "readiness_not_renewed": Message(
+        "no new readiness check of {group} came from {nodes}, so the previous result counts",
+        cause="The node is busy, its API does not respond, or it runs Quorate 1.x. A rolling restart still stops at "
+        "the first instance that fails.",
+        remedy="if you have changed the configuration there, test it by hand, or check again: quorate validate "
+        "--group {group!q}",
+    ),
     "replicas_cannot_connect": Message(
         "the replicas of {group} could not follow a primary on {nodes}: {why}",
         cause="Replicas connect from and to the fabric addresses of the nodes. An open connection survives a new "

@@ -8,9 +8,8 @@ from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
     "instance_not_ready": Message(
-        "{instance} might not start again: {why}",
-        cause="A readiness check has failed on this node, or is late. A restart or reload could stop a service "
-        "that works.",
+        "{instance} would not start again: {why}",
+        cause="A readiness check has failed on this node. A restart or reload could stop a service that works.",
         remedy="correct that; to go on anyway, use `quorate resource restart --reload`, "
         "or run: quorate group restart {instance!q} --wait",
         status=409,
