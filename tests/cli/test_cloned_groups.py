@@ -175,7 +175,8 @@ def rolling_restart(line: CommandLine, status: int, failing: tuple[int, ...] = (
 @pytest.mark.slow
 def test_rolling_restart_takes_the_instance_with_the_address_last(proxy: CommandLine) -> None:
     owner = shown(proxy, "proxy-address")["owner"]
-    assert "came from node2 and node3" in proxy.run("group", "restart", "proxy", "--dry-run")  # they have no API
+    proxy.run("group", "restart", "proxy", "--dry-run")
+    assert "came from node2 and node3" in proxy.printed[-1], "these nodes have no API here"
     assert not proxy.world.view.intent(proxy.world.group_id("proxy")).fail
     others = [f"restarting proxy@node{node}" for node in (1, 2, 3) if f"node{node}" != owner]
     assert rolling_restart(proxy, 0) == [
