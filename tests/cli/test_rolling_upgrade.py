@@ -23,7 +23,7 @@ def test_upgrade_runs_the_command_for_each_node_and_ends_with_the_coordinator(li
     status = json.loads(line.run("status", "--json"))
     assert done["upgraded"][-1] == status["coordinator"]
     assert [text.split()[0] for text in told.read_text().splitlines()] == done["upgraded"]
-    assert "exit status 1" in line.run("cluster", "upgrade", "--no-restart", "--command", "false", status=2)
+    assert "exit status 1" in line.run("cluster", "upgrade", "--no-restart", "--command", "false", status=1)
 
 
 def test_upgrade_stops_before_a_node_that_the_cluster_needs(line: CommandLine) -> None:
@@ -60,7 +60,7 @@ def test_upgrade_that_stops_early_does_not_name_the_whole_limit(line: CommandLin
         )
 
     answering = asyncio.run_coroutine_threadsafe(refuse(), line.loop)
-    told = line.run("cluster", "upgrade", "--in-place", "--command", "true", "--node", "node1", status=2)
+    told = line.run("cluster", "upgrade", "--in-place", "--command", "true", "--node", "node1", status=1)
     answering.result(120)
     assert "no room" in told
     assert "after 900 s" not in told
@@ -106,9 +106,10 @@ def test_all_faults_of_the_commands_are_listed_before_the_first_step(line: Comma
 
 def test_failed_command_leaves_the_node_drained_until_the_update_is_continued_or_cancelled(line: CommandLine) -> None:
     words = ("cluster", "upgrade", "--node", "node2", "--command")
-    assert "exit status 1" in line.run(*words, "false", status=2)
+    assert "exit status 1" in line.run(*words, "false", status=1)
     assert "has stopped at node2: the command for node2 failed" in " ".join(line.run("status").split())
     assert line.world.view.node_intent(2).paused
+    assert "step 'install' on node2, node 1 of 1" in line.printed[-1]
     assert "other_update_is_open" in line.run(*words, "true", status=2)
     (operation,) = json.loads(line.run("cluster", "operations", "--json"))["operations"]
     line.run("cluster", "operations", "--cancel", operation["id"])
@@ -116,7 +117,8 @@ def test_failed_command_leaves_the_node_drained_until_the_update_is_continued_or
 
 
 @pytest.mark.parametrize(
-    ("needs", "reboot", "status"), [("false", "false", 0), ("true", "false", 2), ("sh -c 'exit 3'", "true", 2)]
+    ("needs", "reboot", "status"),
+    [("false", "false {node}", 0), ("true", "false {node}", 1), ("sh -c 'exit 3'", "true", 1)],
 )
 def test_exit_status_of_the_reboot_commands_counts(line: CommandLine, needs: str, reboot: str, status: int) -> None:
     words = ("cluster", "upgrade", "--node", "node2", "--command", "true", "--reboot", reboot, "--reboot-if", needs)
@@ -126,5 +128,16 @@ def test_exit_status_of_the_reboot_commands_counts(line: CommandLine, needs: str
 
 def test_dry_run_shows_the_order_and_changes_nothing(line: CommandLine) -> None:
     told = line.root / "told"
-    assert line.run("cluster", "upgrade", "--command", f"touch {told}", "--dry-run") == "1. node2\n2. node3\n3. node1\n"
+    assert line.run("cluster", "upgrade", "--command", f"touch {told}", "--dry-run").splitlines() == [
+        "1. node2: no obstacles",
+        "2. node3: no obstacles",
+        "3. node1: no obstacles",
+        "nothing was changed",
+    ]
     assert (told.exists(), line.world.view.rolling_update) == (False, None)
+
+
+def test_reboot_of_this_machine_for_every_node_is_refused_together_with_an_unknown_node(line: CommandLine) -> None:
+    said = line.run("cluster", "upgrade", "--command", "true", "--reboot", "false", "--node", "node9", status=2)
+    assert "upgrade_without_placeholder" in said
+    assert "name_unknown" in said

@@ -198,3 +198,31 @@ def test_client_stops_when_another_one_has_continued_its_update(site: Site) -> N
     with pytest.raises(Refused, match="another command has continued it"):
         site.update()
     assert site.reboots() == ["node2", "node3", "node1"]
+
+
+@pytest.mark.parametrize("client", [{"client_host": "another-machine"}, {"client_pid": 1}])
+def test_command_does_not_run_twice_at_once_on_a_node(site: Site, client: dict[str, Any]) -> None:
+    def kill(_node: NodeView) -> None:
+        raise Killed
+
+    site.after_install = kill
+    with pytest.raises(Killed):
+        site.update()
+    assert site.view.rolling_update is not None
+    update, site.after_install = site.view.rolling_update.record, lambda _: None
+    site.line.do(site.world.put((keys.ROLLING_UPDATE, replace(update, progress=replace(update.progress, **client)))))
+    with pytest.raises(Refused, match="may still be running"):
+        site.update()
+    assert site.done == ["install node2"]
+    site.update(take_over=True)
+    site.check_finished()
+
+
+def test_status_names_the_update_as_the_reason_why_a_node_is_down(site: Site) -> None:
+    def power_off(node: NodeView) -> None:
+        site.change_member(node.number, state="down")
+        raise Killed
+
+    with pytest.raises(Killed):
+        site.update(nodes=["node3"], reboot=power_off)
+    assert "a rolling update restarts it" in site.line.run("status")

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import contextlib
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from quorate.adapters.encryption import keyring_from_text
@@ -15,15 +16,16 @@ from quorate.client.backups import read_valid_backup, without_unused_entries
 from quorate.control.backup.restore_checks import validate_backup, validate_rebuild
 from quorate.control.backup.restore_contents import read_contents
 from quorate.core.validation.measurements import Measurements
-from quorate.core.validation.networks import common_networks
+from quorate.core.validation.proposal import shared_subnets
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
-from quorate.model.base import LocalValue, decode, encode, replace
+from quorate.model.base import CorruptData, LocalValue, decode, encode, replace
 from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE
 from quorate.model.kinds import CLUSTER
 from quorate.model.problems import Problem, Severity, error, has_errors
 from quorate.model.text.formatting import pluralize
 from quorate.node.daemon.resource_types import InstalledTypes
+from quorate.node.setup.local_status import LocalState
 from quorate.schema.objects import ClusterStatus
 
 
@@ -46,12 +48,24 @@ class ClusterRebuild(LocalValue):
         keys = keyring_from_text(self.request.key) if self.request.key else None
         return found + validate_rebuild(self.backup, names, self.request.map_nodes, keys)
 
+    def used_cluster_problems(self, run: RunOnMachine, machines: Iterable[str]) -> list[Problem]:
+        """Return an error for each of these nodes, unless an interrupted rebuild can have created its cluster."""
+
+        def is_used(machine: str) -> bool:
+            with contextlib.suppress(CorruptData):  # the setup reports a node that does not respond
+                state = decode(run(machine, ("quorate", "node", "state", "--json"), b"").output, LocalState, machine)
+                if state.cluster_id == self.backup.manifest.cluster_id:
+                    return True
+                status = decode(run(machine, ("quorate", "status", "--json"), b"").output, ClusterStatus, machine)
+                return bool(status.groups) and all(one.code != "rebuild_unconfirmed" for one in status.problems)
+            return False
+
+        return [error("rebuild_on_used_machine", machine=machine) for machine in machines if is_used(machine)]
+
     def networks(self, measured: Measurements) -> tuple[dict[str, str], dict[str, str]]:
         """Return the subnets of the backup's cluster networks and client networks that all machines have, by name."""
         (cluster,) = read_contents(self.backup, []).of(CLUSTER)
-        common = {
-            one for one, at in common_networks(measured.machines).items() if at.keys() == measured.machines.keys()
-        }
+        common = shared_subnets(measured, next(iter(measured.machines)))
         for_nodes, for_clients = (
             {name: subnet for name, subnet in networks.items() if subnet in common}
             for networks in (cluster.networks, cluster.client_networks)

@@ -10,11 +10,16 @@ import subprocess  # noqa: TID251 - the administrator's own commands use the ter
 from collections.abc import Callable, Collection, Mapping
 from typing import Final
 
-from quorate.model.problems import Problem, Refused, error, quote_name
+from quorate.model.problems import Problem, Refused, error, quote_name, warning
 from quorate.node.config.paths import FilePaths
 from quorate.schema.objects import NodeView
 
 SSH_LOST_CONNECTION: Final = 255
+_EXAMPLES: Final = {
+    "--command": "apt-get upgrade --yes",
+    "--reboot": "reboot",
+    "--reboot-if": "test -e /run/reboot-required",
+}
 _STDERR: Final = 2
 _PLACEHOLDER: Final = re.compile(r"(?<!\$){(\w+)}")
 _QUOTED: Final = re.compile(r"""'[^']*'|"(\\.|[^"\\])*"|\\.""")
@@ -36,6 +41,10 @@ def command_problems(commands: Mapping[str, str | None]) -> list[Problem]:
             continue
         if not _PLACEHOLDER.search(program) and not shutil.which(program):
             found.append(error("upgrade_program_missing", option=option, program=quote_name(program)))
+        elif not _PLACEHOLDER.search(command) and program != "true":
+            # A script can find the drained node by itself. But a reboot of the wrong machine causes an outage.
+            severity, example = error if option == "--reboot" else warning, _EXAMPLES[option]
+            found.append(severity("upgrade_without_placeholder", option=option, example=example))
     return found
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import socket
 import time
 from collections.abc import Awaitable, Callable, Collection
 from typing import Final, Literal, assert_never
@@ -15,9 +16,10 @@ from quorate.client.changes import send_change
 from quorate.client.connection import Connection
 from quorate.client.errors import CallFailed
 from quorate.client.upgrade_obstacles import upgrade_obstacles
+from quorate.files.processes import read_process
 from quorate.model.base import LocalValue, replace
 from quorate.model.cluster.rolling_update import UpdateProgress
-from quorate.model.problems import Refused, error, quote_name
+from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.model.text.formatting import join_names, pluralize
 from quorate.schema import api
 from quorate.schema.nodes import DrainRequest, ResumeRequest
@@ -37,11 +39,16 @@ class UpgradeOptions(LocalValue):
     needs_reboot: Callable[[NodeView], bool] | None
     digest: str
     own_boot_id: str
+    takes_over: bool
     accepts_outage: bool
     fails_back: bool
     trial_s: float
     timeout_s: float
     say: Callable[[str], None]
+
+
+class UpgradeStopped(Refused):
+    """Raised if a rolling update stops after its first step. A node may be drained."""
 
 
 class RollingUpgrade:
@@ -53,6 +60,7 @@ class RollingUpgrade:
         self._progress = UpdateProgress(remaining=())
         self._token: str | None = ""
         """The token of the last recorded step. Empty before the first one. None if the cluster cannot record steps."""
+        self._has_begun = False
 
     async def run(self, names: Collection[str]) -> list[str]:
         """Update these nodes, or all, and return their names. May raise Refused or CallFailed."""
@@ -69,14 +77,12 @@ class RollingUpgrade:
                 if self._progress.ends_by_itself:
                     break
         except (Refused, KeyboardInterrupt) as problem:
-            why = (
-                "; ".join(one.what for one in problem.problems)
-                if isinstance(problem, Refused)
-                else "it was interrupted"
-            )
+            why = "; ".join(map(_cause, problem.problems)) if isinstance(problem, Refused) else "it was interrupted"
             if self._token:  # before the first step, there is nothing to continue
                 with contextlib.suppress(Refused, CallFailed):
                     await self._save(replace(self._progress, problem=why))
+            if isinstance(problem, Refused) and self._has_begun:
+                raise UpgradeStopped(problem.problems) from problem
             raise
         return order
 
@@ -84,6 +90,9 @@ class RollingUpgrade:
         self._progress = UpdateProgress(remaining=upgrade_order(status, names, self._options.own_boot_id))
         if (known := status.rolling_update) is None:
             return
+        if not self._options.takes_over and _may_be_running(progress := known.progress):
+            host, pid = progress.client_host, progress.client_pid
+            raise Refused([error("update_may_be_running", author=known.author, host=host, pid=pid)])
         # The update may have begun on another machine, so move the local node to the end of the order.
         own = {node.number for node in status.nodes if node.boot_id and node.boot_id == self._options.own_boot_id}
         begun, nodes = int(known.progress.step != "wait"), known.progress.remaining
@@ -97,6 +106,7 @@ class RollingUpgrade:
     async def _save(self, progress: UpdateProgress) -> None:
         if self._token is not None:
             token = os.urandom(8).hex()
+            progress = replace(progress, client_host=socket.gethostname(), client_pid=os.getpid())
             body = UpdateProgressRequest(
                 digest=self._options.digest, previous_token=self._token, token=token, progress=progress
             )
@@ -108,7 +118,7 @@ class RollingUpgrade:
                     raise
                 self._say("a node with Quorate 1.x cannot record the progress, so a second run would start over")
                 self._token = None
-        self._progress = progress
+        self._progress, self._has_begun = progress, True
 
     async def _next_node(self) -> None:
         (node, *remaining), previous = self._progress.remaining, self._progress
@@ -324,6 +334,23 @@ async def has_node_restarted(connection: Connection, name: str, previous: str) -
     except CallFailed:  # the responding node may be the one that restarts
         return False
     return node.incarnation != previous and node.state in RUNNING_STATES
+
+
+def _may_be_running(progress: UpdateProgress) -> bool:
+    """Return True if another client may still execute the recorded step.
+
+    A client on another machine cannot be asked. Its step counts only if it runs the administrator's command, because a
+    superseded client stops before its next step, and the other steps can run twice at once.
+    """
+    if progress.problem:
+        return False
+    if progress.client_host != socket.gethostname():
+        return progress.step == "install"
+    return progress.client_pid != os.getpid() and read_process(progress.client_pid) is not None
+
+
+def _cause(problem: Problem) -> str:
+    return problem.what.partition(": ")[2] if problem.code == "upgrade_stopped" else problem.what
 
 
 def _not_online(groups: list[str]) -> str:

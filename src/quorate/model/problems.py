@@ -6,10 +6,11 @@ A validator returns all problems, not just the first. Each problem has a stable 
 
 from __future__ import annotations
 
+import contextlib
 import enum
 import heapq
 import reprlib
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, TypeVar
 
 from quorate.model.base import Value
@@ -139,6 +140,15 @@ class Refused(Exception):
     @override
     def __reduce__(self) -> tuple[object, ...]:
         return type(self), (self.problems,)
+
+
+@contextlib.contextmanager
+def collect_refusal(problems: list[Problem]) -> Iterator[None]:
+    """If the block raises Refused, add its problems to `problems` and go on, so that a command can list them all."""
+    try:
+        yield
+    except Refused as refused:
+        problems += refused.problems
 
 
 def deprecation_warnings(owner: str, keys: Iterable[str], where: str = "properties") -> tuple[Problem, ...]:

@@ -37,6 +37,7 @@ def cluster_details(status: ClusterStatus, *, verbose: bool = False) -> tuple[tu
         *((("address", status.address),) if status.address else ()),
         ("coordinator", (status.coordinator or "none") + f", epoch {status.epoch}" * verbose),
         ("quorum", "not known" if is_outdated(status) else _votes(status.store)),
+        *_update_details(status),
         ("takeover", bound),
         *_heartbeat_details(status.heartbeat_intervals),
         ("lease", f"{status.lease_ms} ms"),
@@ -45,6 +46,15 @@ def cluster_details(status: ClusterStatus, *, verbose: bool = False) -> tuple[tu
         *((("last backup", f"{last.at}, {last.path} on {last.node}"),) if last is not None and last.path else ()),
         *[("as of", f"revision {seen.revision}, {seen.age_s * 1000:.0f} ms old, from {seen.answered_by}")] * verbose,
     )
+
+
+def _update_details(status: ClusterStatus) -> tuple[tuple[str, str], ...]:
+    if (update := status.rolling_update) is None:
+        return ()
+    done, remaining = len(update.progress.done), update.progress.remaining
+    node = next((one.name for one in status.nodes if one.number == remaining[0]), "an evicted node")
+    step = f"step '{update.progress.step}' on {node}, node {done + 1} of {done + len(remaining)}"
+    return (("rolling update", f"{step}; begun by {update.author}"),)
 
 
 def _votes(store: StoreView) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import click
@@ -17,9 +17,12 @@ from quorate.core.fencing.targets import fence_levels
 from quorate.core.validation.measurements import Measurements
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
+from quorate.model.base import encode
 from quorate.model.cluster.versions import PROTOCOL_RELEASE
 from quorate.model.problems import Refused, error
 from quorate.model.resources.database_jobs import DatabaseJobRequest
+from quorate.node.setup.local_status import LocalState
+from quorate.runtime.child_programs import ProgramResult
 from quorate.schema import api
 from quorate.schema.validation import MachineInventory
 
@@ -67,7 +70,7 @@ def test_nothing_starts_and_no_alert_is_sent_until_the_confirmation(
 ) -> None:
     world = line.world
     line.run("cluster", "restore", str(backup), "--rebuild")  # as after an interruption
-    line.run("group", "start", "idle")
+    assert "rebuild_unconfirmed" in line.run("group", "start", "idle", "--json")
     line.run("cluster", "maintenance", "--reason", "look around")
     line.run("cluster", "maintenance", "--off")
     line.do(world.put((keys.ALERT + "a", alert_for_problem(error("cluster_not_formed"), "a", world.now_s + 1))))
@@ -113,3 +116,22 @@ def test_wrong_passphrase_and_missing_machines_are_found_before_a_cluster_exists
     }  # fmt: skip
     assert codes(None, node3="new") == {"rebuild_without_secrets"}
     assert codes(backup.with_name("phrase"), node3="new") == set()
+
+
+@pytest.mark.slow
+def test_node_of_a_cluster_in_use_is_refused_but_that_of_an_interrupted_rebuild_is_not(
+    backup: Path, line: CommandLine
+) -> None:
+    with click.Context(click.Command("create")):
+        rebuild = read_rebuild(str(backup), {}, None, ask=False)
+
+    def is_refused(cluster_id: str = "new") -> bool:
+        def run(_machine: str, words: Sequence[str], _given: bytes) -> ProgramResult:
+            state = LocalState(state="running", value=0, description="", cluster_id=cluster_id)
+            return ProgramResult(0, line.run(*words[1:]).encode() if "status" in words else encode(state), b"", "")
+
+        return bool(rebuild.used_cluster_problems(run, ["node1"]))
+
+    assert (is_refused(), is_refused(rebuild.backup.manifest.cluster_id)) == (False, True)
+    line.run("node", "confirm-off", "--old-cluster", "--yes")
+    assert is_refused()

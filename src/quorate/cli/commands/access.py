@@ -80,9 +80,10 @@ def certificate(session: Session, name: str, role: RoleName, days: int, director
     echo(f"{name} can use cluster {issued.cluster} with the role {role} until {format_utc_time(issued.expires_at)} UTC")
     echo(
         f"next: copy the directory {directory_path} to ~/.config/quorate/profiles on the machine of {name}, "
-        "then delete "
-        f"it here"
+        "then delete it here"
     )
+    if role == "viewer":
+        echo("for Prometheus, copy it to /etc/prometheus/quorate instead")
 
 
 @user.command("list")

@@ -94,6 +94,7 @@ class Administration(Subject[M]):
         in_place: bool = False,
         no_restart: bool = False,
         nodes: Collection[str] = (),
+        take_over: bool = False,
         accept_outage: bool = False,
         failback: bool = True,
         trial_s: float = 30.0,
@@ -110,6 +111,7 @@ class Administration(Subject[M]):
         instead. With `no_restart`, only `install` is called. The functions are ordinary ones, also with asyncio.
 
         The cluster records each step. After an interruption, a call with the same `key` and options continues there.
+        If the previous call may still be running, it raises Refused, unless `take_over` says that this one has ended.
         If the program runs on a node, give that node's `boot_id` as `own_boot_id`, so that it comes last.
 
         Raise Refused if a step fails or takes more than `timeout_s` seconds, or if groups would be offline.
@@ -131,6 +133,7 @@ class Administration(Subject[M]):
             needs_reboot=needs_reboot,
             digest=hashlib.sha256(repr((key, then, sorted(nodes))).encode()).hexdigest(),
             own_boot_id=own_boot_id,
+            takes_over=take_over,
             accepts_outage=accept_outage,
             fails_back=failback,
             trial_s=trial_s,

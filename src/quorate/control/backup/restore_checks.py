@@ -81,7 +81,8 @@ def validate_rebuild(
     problems = [warning("backup_node_without_machine", where="map_nodes", node=name) for name in missing]
     nodes = [NodeSpec(node=number, name=name) for number, name in enumerate(node_names, 1)]
     view = with_specs(ClusterView(), {key_of(spec): spec for spec in nodes})
-    problems += (one for one in map_to_cluster(view, wanted, map_nodes, same_cluster=False) if has_errors([one]))
+    found = map_to_cluster(view, wanted, map_nodes, same_cluster=False)
+    problems += (one for one in found if has_errors([one]) or one.code == "fence_left_out")  # `--map-node` can avoid it
     if backup_keys is not None:
         problems += restore_secrets(view, wanted, backup_keys, backup_keys, preview=True)
     elif any(getattr(spec, "secrets", None) for spec in wanted.specs.values()):

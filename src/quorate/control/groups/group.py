@@ -44,10 +44,11 @@ from quorate.core.view.reasons import format_reason, node_name
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP_SCHEMA, parse_common_properties
 from quorate.model.kinds import key_of
-from quorate.model.problems import Problem, Refused, error, has_errors, quote_name
+from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, warning
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import DataLossApproval
 from quorate.model.resources.workload import GroupMoveRequest, GroupSpec, Reason, should_group_be_online
+from quorate.model.text.formatting import join_names
 from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.groups import NewGroup
 
@@ -162,7 +163,10 @@ def start_group(
     )
     operation = move.id if move is not None else ""
     detail = "without the missing replicas" if accept_loss else ""
-    return change_group_intent(view, spec, wanted, change_context, "online", operation=operation, detail=detail)
+    change = change_group_intent(view, spec, wanted, change_context, "online", operation=operation, detail=detail)
+    hold = view.rebuild_hold
+    held = [warning("rebuild_unconfirmed", where="cluster", machines=join_names(hold.machines))] if hold else []
+    return replace(change, result=replace(change.result, warnings=(*change.result.warnings, *held)))
 
 
 def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: ChangeContext) -> GroupMoveRequest | None:

@@ -19,6 +19,7 @@ from quorate.model.text.formatting import format_time_span, printable_text
 from quorate.schema.rolling_update import RollingUpdateView, UpdateProgressRequest
 
 MAX_TEXT_LENGTH: Final = 500
+USUAL_REBOOT_S: Final = 600.0
 ABANDONED_AFTER_S: Final = 3600.0
 """After so long without a step, the status warns. The client has probably been killed."""
 
@@ -69,6 +70,14 @@ def rolling_update_view(view: ClusterView) -> RollingUpdateView | None:
     return RollingUpdateView(id=one.id, author=one.author, token=one.token, since=since, progress=one.progress)
 
 
+def is_restarted_by_update(view: ClusterView, node: int, wall_s: float) -> bool:
+    """Return True if a rolling update has recently begun to restart or reboot this node, and has not stopped."""
+    one = view.rolling_update.record if view.rolling_update is not None else None
+    if one is None or one.progress.problem or wall_s - one.at_s >= USUAL_REBOOT_S:
+        return False
+    return (one.progress.remaining[0], one.progress.step) == (node, "restart")
+
+
 def rolling_update_warnings(view: ClusterView, wall_s: float) -> list[Problem]:
     """Return a warning if the open rolling update has stopped, or has made no progress for a long time."""
     one = view.rolling_update.record if view.rolling_update is not None else None
@@ -88,6 +97,7 @@ def _cleaned(view: ClusterView, given: UpdateProgress) -> UpdateProgress:
         groups=tuple(group for group in dict.fromkeys(given.groups) if group in view.stored_groups),
         incarnation=printable_text(given.incarnation[:MAX_TEXT_LENGTH]),
         boot_id=printable_text(given.boot_id[:MAX_TEXT_LENGTH]),
+        client_host=printable_text(given.client_host[:MAX_TEXT_LENGTH]),
         problem=printable_text(given.problem[:MAX_TEXT_LENGTH]),
     )
 

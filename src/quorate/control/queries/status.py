@@ -17,7 +17,7 @@ from quorate.control.groups.checkpoints import checkpoint_save_errors
 from quorate.control.groups.maintenance import maintenance_warnings
 from quorate.control.local_time import decision_time_at, format_local_time, format_time_suffix
 from quorate.control.nodes.rebuild_member import etcd_member_problems
-from quorate.control.nodes.rolling_update import rolling_update_view, rolling_update_warnings
+from quorate.control.nodes.rolling_update import is_restarted_by_update, rolling_update_view, rolling_update_warnings
 from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked_actions import (
     failed_stop_problems,
@@ -271,6 +271,11 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
     if is_admission_refused(view, node, wall_s) or node in view.observed.ending_nodes:
         return []
     name, steps = node_name(view, node), "; ".join(steps_to_bring_node_up(view, node, wall_s))
+    if is_restarted_by_update(view, node, wall_s):
+        wait = "wait up to 10 minutes; if the node stays down, look at its machine"
+        return [
+            warning("node_not_up", where=f"node.{name}", node=name, why=": a rolling update restarts it", steps=wait)
+        ]
     if node in view.authority.joins:
         return [warning("node_joining", where=f"node.{name}", node=name, steps=steps)]
     if is_running_non_member(view, node):

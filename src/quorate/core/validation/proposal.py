@@ -39,21 +39,14 @@ def propose_cluster(
     chosen. If `networks` is empty, all remaining subnets that connect all machines are proposed.
     """
     machines = measured.machines
-    problems = [
-        error("machine_in_other_cluster", where=machine_location(machine), machine=machine, cluster=facts.cluster)
-        for machine, facts in machines.items()
-        if facts.cluster not in {"", cluster}
-    ]
+    problems = other_cluster_problems(cluster, measured)
     found = (
         ProposedNode(machine, machines[machine].host_name.partition(".")[0], bool(machines[machine].cluster))
         for machine in measured.logins
     )
     nodes = tuple(sorted(found, key=lambda node: not node.is_node))
     first = nodes[0].machine
-    common = {subnet: at[first] for subnet, at in common_networks(machines).items() if at.keys() == machines.keys()}
-    if len(machines) == 1:
-        own = (ipaddress.ip_interface(f"{one.address}/{one.prefix_length}") for one in machines[first].addresses)
-        common = {str(one.network): str(one.ip) for one in own if one.network.num_addresses > 1}
+    common = shared_subnets(measured, first)
     for_clients, for_nodes = (
         _resolve_subnets(client_networks, common, problems),
         _resolve_subnets(networks, common, problems),
@@ -75,6 +68,24 @@ def propose_cluster(
         for subnets in (for_nodes, for_clients)
     )
     return ClusterProposal(nodes, *own_addresses)
+
+
+def other_cluster_problems(cluster: str, measured: Measurements) -> list[Problem]:
+    """Return an error for each machine that is a node of a cluster with another name."""
+    return [
+        error("machine_in_other_cluster", where=machine_location(machine), machine=machine, cluster=facts.cluster)
+        for machine, facts in measured.machines.items()
+        if facts.cluster not in {"", cluster}
+    ]
+
+
+def shared_subnets(measured: Measurements, machine: str) -> dict[str, str]:
+    """Return the address of `machine` in each subnet that all machines have."""
+    machines = measured.machines
+    if len(machines) == 1:
+        own = (ipaddress.ip_interface(f"{one.address}/{one.prefix_length}") for one in machines[machine].addresses)
+        return {str(one.network): str(one.ip) for one in own if one.network.num_addresses > 1}
+    return {subnet: at[machine] for subnet, at in common_networks(machines).items() if at.keys() == machines.keys()}
 
 
 def _resolve_subnets(given: Mapping[str, str], common: Mapping[str, str], problems: list[Problem]) -> dict[str, str]:

@@ -36,6 +36,10 @@ class UpdateProgress(Value, frozen=True, kw_only=True):
     """True if the client runs on this last node. After the reboot, the coordinator resumes it and ends the update."""
     has_passed_trial: bool = False
     """True once groups have returned to an updated node, and have stayed online there."""
+    client_host: str = ""
+    """The host name of the machine that executes the steps."""
+    client_pid: int = 0
+    """The ID of the process that does so."""
     problem: str = ""
     """Why the update has stopped. Empty if it is running, or if its client was killed."""
 

@@ -136,6 +136,12 @@ PROBLEMS: Final[Messages] = {
         remedy="to restore the backup into this cluster, run: quorate cluster restore FILE --dry-run",
         status=409,
     ),
+    "rebuild_on_used_machine": Message(
+        "{machine} is a node of a cluster that is in use, or of the cluster in the backup",
+        cause="A rebuild creates a new cluster, on machines that belong to none.",
+        remedy="leave the machine out. If its cluster still works, restore the backup there: quorate cluster "
+        "restore FILE --dry-run",
+    ),
     "rebuild_unconfirmed": Message(
         "groups, fence devices, alerts and backups are disabled, because the old machines may still run: {machines}",
         cause="The cluster was rebuilt from a backup. If the original still runs, every group would run twice "

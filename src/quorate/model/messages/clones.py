@@ -10,8 +10,7 @@ PROBLEMS: Final[Messages] = {
     "instance_not_ready": Message(
         "{instance} would not start again: {why}",
         cause="A readiness check has failed on this node. A restart or reload could stop a service that works.",
-        remedy="correct that; to go on anyway, use `quorate resource restart --reload`, "
-        "or run: quorate group restart {instance!q} --wait",
+        remedy="correct that, and repeat the command",
         status=409,
     ),
     "name_of_an_instance": Message(

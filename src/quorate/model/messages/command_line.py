@@ -200,6 +200,18 @@ PROBLEMS: Final[Messages] = {
         cause="The steps before this one are done, and are not repeated.",
         remedy="remove the cause, and run the same command again: it continues from here",
     ),
+    "update_may_be_running": Message(
+        "the rolling update by {author} may still be running, as process {pid} on {host}",
+        cause="A second command would install on the same node at the same time.",
+        remedy="wait for its end. If that process and its command on the node have ended, repeat this command with "
+        "--take-over",
+        status=409,
+    ),
+    "upgrade_without_placeholder": Message(
+        "the command of {option} has neither {{node}} nor {{address}}, so it would act on this machine for every node",
+        cause="The commands run on this machine, and not on the nodes.",
+        remedy='name the node in it, as in: {option} "ssh {{node}} sudo {example}"',
+    ),
     "usage": Message(
         "{command}: {problem}",
         cause="The command does not have this form.",
@@ -213,7 +225,7 @@ PROBLEMS: Final[Messages] = {
     "value_empty": Message(
         "{option} has an empty value",
         cause="Usually, the value comes from a variable of a script that is not set.",
-        remedy="write a value, or omit the option",
+        remedy="write a value, or omit the option if it is not required",
     ),
     "value_form": Message(
         "{parameter}: {problem}",

@@ -12,6 +12,7 @@ from quorate.cli.commands.cluster.create_cluster import create
 from quorate.cli.commands.cluster.force_quorum import start
 from quorate.cli.commands.cluster.restore import restore
 from quorate.cli.commands.maintenance import cluster_maintenance
+from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import change_properties
 from quorate.cli.quantities import QuantityType
@@ -20,6 +21,7 @@ from quorate.cli.session import (
     DAEMON_RESTART_TIMEOUT_S,
     Session,
     modifying_command,
+    print_problem,
     read_only_command,
     refuse_options,
     reject_empty,
@@ -29,8 +31,8 @@ from quorate.cli.terminal import echo
 from quorate.cli.wait_for_stop import has_node_stopped, poll_then_exit
 from quorate.client.endpoints import local_socket
 from quorate.client.modes import run_blocking
-from quorate.client.rolling_upgrade import find_obstacles, upgrade_order
-from quorate.model.problems import Refused, error
+from quorate.client.rolling_upgrade import RUNNING_STATES, UpgradeStopped, find_obstacles, upgrade_order
+from quorate.model.problems import Refused, collect_refusal, error, has_errors
 from quorate.model.text.formatting import pluralize
 from quorate.schema import api
 from quorate.schema.changes import ChangeResponse
@@ -181,6 +183,7 @@ def operations(session: Session, operation_id: str | None, cancel: bool) -> None
 )
 @click.option("--no-restart", is_flag=True, help="Only run the command. The nodes keep their version for now.")
 @click.option("--node", "nodes", multiple=True, callback=reject_empty, metavar="NODE", help="Upgrade only this node.")
+@click.option("--take-over", is_flag=True, help="Continue an open update although its command may still be running.")
 @click.option("--accept-outage", is_flag=True, help="Continue even if groups are offline meanwhile.")
 @click.option("--no-failback", is_flag=True, help="Do not move the groups back to an updated node.")
 @click.option(
@@ -209,6 +212,7 @@ def upgrade(
     in_place: bool,
     no_restart: bool,
     nodes: tuple[str, ...],
+    take_over: bool,
     accept_outage: bool,
     no_failback: bool,
     trial_s: int,
@@ -237,8 +241,13 @@ def upgrade(
         refuse_options("with --in-place", "reboot", "no_failback", "trial_s")
     if reboot is None:
         refuse_options("without --reboot", "reboot_if")
-    if problems := command_problems({"--command": command, "--reboot": reboot, "--reboot-if": reboot_if}):
+    problems = command_problems({"--command": command, "--reboot": reboot, "--reboot-if": reboot_if})
+    with collect_refusal(problems):
+        upgrade_order(session.call(api.SHOW_CLUSTER()), nodes, "")
+    if has_errors(problems):
         raise Refused(problems)
+    for problem in problems:
+        print_problem(problem)
     if is_dry_run:
         return _show_upgrade_plan(session, nodes, own_boot_id())
     session.retry_for_s = DAEMON_RESTART_TIMEOUT_S  # the responding daemon may be the one that is replaced
@@ -246,21 +255,25 @@ def upgrade(
     def say(text: str) -> None:
         echo(text, err=True)
 
-    upgraded = session.cluster.upgrade(
-        partial(run_install, command, say),
-        reboot=partial(run_reboot, reboot) if reboot else None,
-        needs_reboot=partial(ask_for_reboot, reboot_if, say) if reboot_if else None,
-        in_place=in_place,
-        no_restart=no_restart,
-        nodes=nodes,
-        accept_outage=accept_outage,
-        failback=not no_failback,
-        trial_s=trial_s,
-        key=repr((command, reboot, reboot_if)),
-        own_boot_id=own_boot_id(),
-        timeout_s=limit_s,
-        progress=say,
-    )
+    try:
+        upgraded = session.cluster.upgrade(
+            partial(run_install, command, say),
+            reboot=partial(run_reboot, reboot) if reboot else None,
+            needs_reboot=partial(ask_for_reboot, reboot_if, say) if reboot_if else None,
+            in_place=in_place,
+            no_restart=no_restart,
+            nodes=nodes,
+            take_over=take_over,
+            accept_outage=accept_outage,
+            failback=not no_failback,
+            trial_s=trial_s,
+            key=repr((command, reboot, reboot_if)),
+            own_boot_id=own_boot_id(),
+            timeout_s=limit_s,
+            progress=say,
+        )
+    except UpgradeStopped as stopped:
+        session.fail(stopped.problems, ExitStatus.FAILED)
     if session.as_json:
         return session.print_json({"upgraded": upgraded})
     return echo(f"{pluralize(len(upgraded), 'node')}: done")
@@ -278,10 +291,13 @@ def _show_upgrade_plan(session: Session, names: tuple[str, ...], own_boot_id: st
     if session.as_json:
         return session.print_json({"order": list(plan), "obstacles": plan, "continues": update is not None})
     if update is not None:
-        echo(f"the update that {update.author} began is open, and only its command can continue it")
+        echo(f"the update that {update.author} began is open; with the same commands and options, it continues so:")
+    down = {node.name for node in status.nodes if node.state not in RUNNING_STATES}
     for number, (name, obstacles) in enumerate(plan.items(), 1):
-        echo(f"{number}. {name}" + (f": would wait, because {'; '.join(obstacles)}" if obstacles else ""))
-    return None
+        notes = ["is not up, so your command must reach its machine and start it"] * (name in down)
+        notes += [f"would wait, because {'; '.join(obstacles)}"] * bool(obstacles)
+        echo(f"{number}. {name}: {'; '.join(notes) or 'no obstacles'}")
+    return echo("nothing was changed")
 
 
 @cluster.command("upgrade-level")

@@ -25,10 +25,10 @@ from quorate.cli.secret_files import passphrase_options, read_secret
 from quorate.cli.session import Session, local_command, parse_pairs, print_problem, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_json
 from quorate.core.authority.timings import PROFILES
-from quorate.core.validation.proposal import ClusterProposal, propose_cluster
+from quorate.core.validation.proposal import ClusterProposal, other_cluster_problems, propose_cluster
 from quorate.core.validation.report import build_report
 from quorate.model.base import replace, to_builtins_with_defaults
-from quorate.model.problems import Refused, Severity, error, has_errors, quote_name
+from quorate.model.problems import Problem, Refused, Severity, collect_refusal, error, has_errors, quote_name
 from quorate.model.text.formatting import pluralize
 from quorate.node.config.paths import FilePaths
 from quorate.node.setup.progress import SetupProgress
@@ -37,6 +37,7 @@ from quorate.runtime.command_lines import start_command_hint
 
 if TYPE_CHECKING:
     from quorate.cli.cluster_rebuild import ClusterRebuild
+    from quorate.cli.cluster_setup import RunOnMachine
     from quorate.node.setup.create import SetupOptions
 
 port_option = click.option(
@@ -155,14 +156,23 @@ def create(
     if backup is None:
         refuse_options("without --from", "mapped", "pass_phrase_file", "ask")
     if hosts:
+        from quorate.cli.cluster_setup import ssh_runner
+
         refuse_options("with names of machines", "node_name")
-        rebuild = None
+        rebuild, problems = None, list[Problem]()
         if backup is not None:
             from quorate.cli.cluster_rebuild import read_rebuild
 
             refuse_options("with --from: the backup has this setting", "address", "dns_name", "dns", "dns_key_file")
-            rebuild = read_rebuild(backup, parse_pairs("--map-node", mapped), pass_phrase_file, ask=ask)
-        _create_over_ssh(session, options, hosts, SshSettings(ssh, sudo), rebuild, is_confirmed=yes)
+            map_nodes = dict[str, str]()
+            with collect_refusal(problems):
+                map_nodes = parse_pairs("--map-node", mapped)
+            with collect_refusal(problems):
+                rebuild = read_rebuild(backup, map_nodes, pass_phrase_file, ask=ask)
+        checked = _checked_proposal(options, hosts, SshSettings(ssh, sudo), rebuild, problems)
+        _create_over_ssh(
+            session, options, ssh_runner(SshSettings(ssh, sudo), hosts), *checked, rebuild, is_confirmed=yes
+        )
     else:
         refuse_options("without names of machines", "ssh", "sudo", "yes", "backup")
         _create_locally(session, options)
@@ -213,20 +223,19 @@ def _create_locally(session: Session, options: SetupOptions) -> None:
 def _create_over_ssh(
     session: Session,
     options: SetupOptions,
-    hosts: tuple[str, ...],
-    ssh: SshSettings,
+    run: RunOnMachine,
+    proposal: ClusterProposal,
+    tried_prefix: str,
     rebuild: ClusterRebuild | None,
     *,
     is_confirmed: bool,
 ) -> None:
-    from quorate.cli.cluster_setup import ClusterSetup, SetupStepFailed, ssh_runner
+    from quorate.cli.cluster_setup import ClusterSetup, SetupStepFailed
 
-    proposal, tried_prefix = _checked_proposal(options, hosts, ssh, rebuild)
     if any(not node.is_node for node in proposal.nodes) and not is_confirmed:
         verb = "Add the new nodes to" if proposal.nodes[0].is_node else "Create"
         if prompt(f"{verb} cluster {options.name}? (yes/no)", "--yes").casefold() not in {"y", "yes"}:
             raise Refused([error("setup_not_confirmed")])
-    run = ssh_runner(ssh, hosts)
     first = [
         *("--profile", options.profile),
         *(("--address", options.address) if options.address else ()),
@@ -258,27 +267,38 @@ def _create_over_ssh(
 
 
 def _checked_proposal(
-    options: SetupOptions, hosts: tuple[str, ...], ssh: SshSettings, rebuild: ClusterRebuild | None
+    options: SetupOptions,
+    hosts: tuple[str, ...],
+    ssh: SshSettings,
+    rebuild: ClusterRebuild | None,
+    known: list[Problem],
 ) -> tuple[ClusterProposal, str]:
-    """Validate the machines, and print the proposal. Return it with the tried fabric prefix. May raise Refused."""
+    """Validate the machines, and print the proposal. Return it with the tried fabric prefix.
+
+    Raise Refused with all obstacles, including the `known` ones.
+    """
     import asyncio
 
+    from quorate.cli.cluster_setup import ssh_runner
     from quorate.node.setup.create import option_problems
     from quorate.node.setup.install import PORT_SETTING_KEYS
 
     twice = [name for name, count in Counter(map(host_name_of, hosts)).items() if count > 1]
     problems = [error("name_given_twice", option="HOST", name=name) for name in twice]
     if problems := problems + option_problems(options, ()):
-        raise Refused(problems)
+        raise Refused([*known, *problems])
     ports = {key: port for name, key in PORT_SETTING_KEYS.items() if 0 < (port := options.ports.get(name, 0)) < 65536}
     prefix = options.fabric_prefix if options.fabric else None
     measured = asyncio.run(collect_validation_data(hosts, ssh, fabric_prefix=prefix, ports=ports))
     found = [one for one in report_problems(build_report(measured, "")) if one.code != "validation_machine_is_node"]
     errors = [one for one in found if one.severity is Severity.ERROR]
-    of_backup = rebuild.problems(measured) if rebuild is not None else []
-    if measured.unreachable or (errors and options.check_addresses) or has_errors(of_backup):
-        raise Refused([*errors, *of_backup])
-    for problem in of_backup:
+    problems = known + other_cluster_problems(options.name, measured)
+    if rebuild is not None:
+        members = (machine for machine, facts in measured.machines.items() if facts.cluster == options.name)
+        problems += rebuild.used_cluster_problems(ssh_runner(ssh, hosts), members) + rebuild.problems(measured)
+    if measured.unreachable or (errors and options.check_addresses) or has_errors(problems):
+        raise Refused([*errors, *problems])
+    for problem in problems:
         print_problem(problem)
     networks, client_networks = options.networks, options.client_networks
     if rebuild is not None and not (networks or client_networks):

@@ -19,8 +19,8 @@ def top(session: Session) -> None:
     r"""Monitor and manage the cluster in this terminal.
 
     The first lines say if everything is served, what is at risk, and what changed last. Press `a` to see what can be
-    done with the selected node or group. Each change shows its consequences first. Press `?` for all keys, and `q` to
-    quit.
+    done with the selected node or group. Each change shows its consequences first. A database shows its replicas, and
+    each group its log. Press `?` for all keys, and `q` to quit.
 
     \b
     Example:

@@ -37,10 +37,11 @@ from quorate.cli.session import Session, print_problem, read_only_command, refus
 from quorate.cli.terminal import echo
 from quorate.client.errors import CallFailed
 from quorate.client.rolling_upgrade import RUNNING_STATES
+from quorate.control.execution.names import name_problems
 from quorate.core.validation.report import build_report
 from quorate.model.base import CorruptData, LocalValue, decode, replace
 from quorate.model.cluster.enrolment import JOIN_TOO_SOON_ERROR_CODE
-from quorate.model.problems import Problem, Refused, Severity, error, has_errors, quote_name, warning
+from quorate.model.problems import Problem, Refused, Severity, collect_refusal, error, has_errors, quote_name, warning
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
 from quorate.node.setup.install import PORT_SETTING_KEYS
@@ -116,6 +117,8 @@ def add(
         machine.join(name)
     elif preview:
         _report(session, [], name, is_dry_run=True)
+    else:
+        echo_progress_line(f"{name}: is a node already")
     machine.start(name)
 
 
@@ -150,18 +153,19 @@ def replace_node(
       quorate node replace n3 root@new
     """
     session.retry_for_s, session.reason, session.timeout_s = RETRY_PERIOD_S, reason, timeout_s
-    name = session.call(api.SHOW_NODE(name)).name
     if host is None:
         refuse_options("without HOST", "ssh", "sudo", "no_check")
     machine = _NewMachine(session, host, SshSettings(ssh, sudo)) if host is not None else None
-    if machine is not None and machine.joined_as(name) is not None:
-        print_problem(warning("machine_is_this_node", machine=host_name_of(machine.host), node=name))
-        return _report(session, [], name, is_dry_run=True) if preview else machine.start(name)
-    problems = machine.check(name, replaces=True, is_forced=no_check)[1] if machine is not None else []
-    try:
+    problems = list[Problem]()
+    with contextlib.suppress(Refused):  # the dry run below reports an unknown name
+        name = session.call(api.SHOW_NODE(name)).name
+    with collect_refusal(problems):
+        if machine is not None and machine.joined_as(name) is not None:
+            print_problem(warning("machine_is_this_node", machine=host_name_of(machine.host), node=name))
+            return _report(session, [], name, is_dry_run=True) if preview else machine.start(name)
+        problems += machine.check(name, replaces=True, is_forced=no_check)[1] if machine is not None else []
+    with collect_refusal(problems):
         session.change(api.REPLACE_NODE(name, body=ReplaceRequest(confirms_off=confirm_off)), dry_run=True)
-    except Refused as refused:
-        problems += refused.problems
     if not preview and [one.code for one in problems if has_errors([one])] == ["replacement_needs_proof"]:
         confirm_off, problems = True, [one for one in problems if not has_errors([one])]
         if (typed := prompt(f"If the old machine of {name} is certainly off, type its name", "--confirm-off")) != name:
@@ -228,6 +232,8 @@ class _NewMachine(LocalValue):
             for one in found
             if one not in known and one not in measured.cluster_problems
         ]
+        if facts is None and name:  # a machine that responds checks the name itself
+            problems += name_problems(name, "node_name", host=True)
         return name or (facts.host_name if facts is not None else machine).partition(".")[0], problems
 
     def join(self, name: str) -> None:
