@@ -1,0 +1,94 @@
+"""The daily work on a real PostgreSQL, in a real browser: replicas, backups, and a restore to a point in time."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+from playwright.sync_api import Page, expect
+from real_nodes.built_packages import execute
+from real_nodes.client_browser import console_of
+from real_nodes.day_two import DATABASE, TIMEOUT_S, replicas_in_sync, sql
+from real_nodes.made_labs import quorate_output, shown, with_systemd
+from real_nodes.under_watch import until
+
+from quorate.lab.cluster import Lab
+from quorate.lab.plan import SHARED_MOUNT_POINT as SHARED
+from quorate.lab.scenario import Scenario
+
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.soak,
+    pytest.mark.timeout(600),
+    pytest.mark.needs("systemd", "postgresql", "pgbackrest", "chromium"),
+]
+
+
+@pytest.fixture(scope="module")
+def lab() -> Iterator[Lab]:
+    """Three nodes with the database db on node2."""
+    with with_systemd("database-console", 3) as made:
+        Scenario(made, lambda _: None).bring_up()
+        execute(made, 1, f"install -d -o postgres {SHARED}/backups")
+        settings = ("access=host all postgres 10.77.8.0/23 trust", f"backup_options=repo1-path={SHARED}/backups")
+        words = ("add", "db", "--postgresql", "--address", f"{DATABASE}/24", "--preferred", "node2")
+        quorate_output(made, 1, *words, *settings)
+        yield made
+
+
+@pytest.fixture
+def page(lab: Lab) -> Iterator[Page]:
+    wait_for_replicas(lab)
+    with console_of(lab) as opened:
+        yield opened
+
+
+def wait_for_replicas(lab: Lab) -> None:
+    until("all replicas are in sync", lambda: len(replicas_in_sync(lab)) == 3, TIMEOUT_S)
+
+
+def act(page: Page, link: str, typed_name: str = "") -> None:
+    """Open the dialog behind a link, and confirm it."""
+    page.get_by_role("link", name=link).first.click()
+    if typed_name:
+        page.get_by_role("dialog").locator("[name=typed_name]").fill(typed_name)
+    page.get_by_role("dialog").locator("button[value=it]").click()
+    expect(page.get_by_role("dialog")).to_have_count(0)
+
+
+def test_replica_is_restarted_rebuilt_and_made_primary(lab: Lab, page: Page) -> None:
+    def postmaster() -> str:
+        return execute(lab, 3, "pgrep --oldest --exact postgres || true")
+
+    owner = shown(lab, "group", "show", "db")["owner"]
+    for verb in ("Restart", "Rebuild"):
+        before = postmaster()
+        page.goto("/groups/db")
+        act(page, f"{verb}: node3")
+        until("another server runs", lambda before=before: postmaster() not in {before, ""}, TIMEOUT_S)  # type: ignore[misc]
+        wait_for_replicas(lab)
+    assert shown(lab, "group", "show", "db")["owner"] == owner
+    page.goto("/groups/db")
+    act(page, "Switch over: node3")
+    expect(page.locator(".state")).to_contain_text("online on node3")
+    assert sql(lab, "SELECT pg_is_in_recovery()") == "f"
+
+
+def test_dropped_table_comes_back_from_a_verified_backup(lab: Lab, page: Page) -> None:
+    assert sql(lab, "CREATE TABLE orders AS SELECT 42 AS number") == ""
+    page.goto("/groups/db")
+    page.get_by_role("link", name="Backups and restore").click()
+    for button, job in (("Back up now", "backup"), ("Verify", "verification")):
+        page.get_by_role("button", name=button).click()
+        expect(page.get_by_role("heading", name=f"The {job} has succeeded")).to_be_visible()
+    before_the_mistake = sql(lab, "SELECT to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS.US') || '+00:00'")
+    assert sql(lab, "DROP TABLE orders") == ""
+    page.locator("[name=to_time]").fill(before_the_mistake)
+    page.get_by_role("button", name="Restore into a new directory").click()
+    expect(page.get_by_role("heading", name="The restore has succeeded")).to_be_visible()
+    assert "does not exist" in sql(lab, "SELECT number FROM orders"), "the restore itself changes nothing"
+    act(page, "Stop db")
+    act(page, "Replace the data", typed_name="db")
+    act(page, "Start db")
+    until("the table is back", lambda: sql(lab, "SELECT number FROM orders") == "42", TIMEOUT_S)
