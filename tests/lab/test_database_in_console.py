@@ -59,13 +59,13 @@ def act(page: Page, link: str, typed_name: str = "") -> None:
 
 def test_replica_is_restarted_rebuilt_and_made_primary(lab: Lab, page: Page) -> None:
     def postmaster() -> str:
-        return execute(lab, 3, "pgrep --oldest --exact postgres || true")
+        return execute(lab, 3, "head -n 1 /run/quorate/postgresql/*/socket/.s.PGSQL.*.lock 2>/dev/null || true")
 
     owner = shown(lab, "group", "show", "db")["owner"]
-    for verb in ("Restart", "Rebuild"):
+    for verb, typed_name in (("Restart", ""), ("Rebuild", "db")):
         before = postmaster()
         page.goto("/groups/db")
-        act(page, f"{verb}: node3")
+        act(page, f"{verb}: node3", typed_name)
         until("another server runs", lambda before=before: postmaster() not in {before, ""}, TIMEOUT_S)  # type: ignore[misc]
         wait_for_replicas(lab)
     assert shown(lab, "group", "show", "db")["owner"] == owner

@@ -183,7 +183,8 @@ def node_panel(node: NodeView, found: NodeExplanation) -> ProblemPanel | None:
         if node.groups:
             words = "If the machine is certainly off, its groups need not wait."
             remedies += (Remedy(words, (action_button("nodes", node.name, "confirm-off"),)),)
-        remedies += (Remedy("If it will never come back, remove it.", (action_button("nodes", node.name, "evict"),)),)
+        gone = f"If it will never come back, remove it. Or give it a new machine: quorate node replace {node.name} HOST"
+        remedies += (Remedy(gone, (action_button("nodes", node.name, "evict"),)),)
     elif node.suspected or node.state == "suspended":
         remedies += (Remedy("Check its networks.", (Button("See the heartbeats", "/networks"),)),)
     causes = _sentences((*found.why_so, *found.leaving), {node.name, *node.groups})
