@@ -10,7 +10,8 @@ import subprocess  # noqa: TID251 - the administrator's own commands use the ter
 from collections.abc import Callable, Collection, Mapping
 from typing import Final
 
-from quorate.model.problems import Problem, Refused, error, quote_name, warning
+from quorate.model.base import replace
+from quorate.model.problems import Problem, Refused, Severity, error, quote_name
 from quorate.node.config.paths import FilePaths
 from quorate.schema.objects import NodeView
 
@@ -43,8 +44,8 @@ def command_problems(commands: Mapping[str, str | None]) -> list[Problem]:
             found.append(error("upgrade_program_missing", option=option, program=quote_name(program)))
         elif not _PLACEHOLDER.search(command) and program != "true":
             # A script can find the drained node by itself. But a reboot of the wrong machine causes an outage.
-            severity, example = error if option == "--reboot" else warning, _EXAMPLES[option]
-            found.append(severity("upgrade_without_placeholder", option=option, example=example))
+            unnamed = error("upgrade_without_placeholder", option=option, example=_EXAMPLES[option])
+            found.append(unnamed if option == "--reboot" else replace(unnamed, severity=Severity.WARNING))
     return found
 
 
