@@ -46,7 +46,7 @@ class Bench:
         self.scenario = Scenario(Lab.create(LAB, 3, profile, namespaces=True), lambda _: None)
         self.scenario.bring_up()
         self.scenario.allow_repeated_failures()
-        self.scenario.create_group()
+        self.scenario.create_group(failback=False)  # a late failback would take the group from the node that fails
         self.start_ms = server_start_ms()
 
     def leader(self) -> str:
