@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import hashlib
 from typing import Final
 
 from quorate.control.execution.change import put
@@ -27,6 +28,11 @@ def metrics_endpoints(view: ClusterView) -> dict[int, MetricsEndpoint]:
     return {node: known.record for node, known in found if known is not None and known.record.port}
 
 
+def endpoint_digest(endpoint: MetricsEndpoint) -> str:
+    """Return a short hash, which changes if a client needs new files to scrape this endpoint."""
+    return hashlib.sha256(f"{endpoint.port} {endpoint.certificate}".encode()).hexdigest()[:16]
+
+
 async def record_scrape(context: Context, key: str, port: int) -> None:
     """Record what the client with this public key trusts, because it has just scraped this node on `port`."""
     view, rotation = context.view, context.view.key_change
@@ -49,7 +55,7 @@ def scraper_warnings(view: ClusterView, now_s: float, *, leaving: int = 0, rotat
     For a change that is about to begin, `leaving` is the evicted node, and `rotates` says that the CA is replaced.
     """
     generation = (view.key_change.record.number if view.key_change is not None else 1) + rotates
-    current = {node: endpoint.digest for node, endpoint in metrics_endpoints(view).items() if node != leaving}
+    current = {node: endpoint_digest(endpoint) for node, endpoint in metrics_endpoints(view).items() if node != leaving}
     found = list[Problem]()
     for record in _scrapers(view, now_s):
         user, where = record.name, f"user.{record.name}"

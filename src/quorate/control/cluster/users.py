@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final, get_args
 
-from quorate.control.cluster.scrapers import metrics_endpoints
+from quorate.control.cluster.scrapers import endpoint_digest, metrics_endpoints
 from quorate.control.cluster.sessions import session_deletions
 from quorate.control.execution.access import Caller
 from quorate.control.execution.change import (
@@ -77,7 +77,7 @@ def issue_certificate(
         expires_s=int(change_context.at_s) + request.days * SECONDS_PER_DAY,
         days=request.days,
         author=change_context.author,
-        endpoints={str(node): endpoint.digest for node, endpoint in metrics_endpoints(view).items()},
+        endpoints={str(node): endpoint_digest(endpoint) for node, endpoint in metrics_endpoints(view).items()},
     )
     key = keys.USER + key_hash
     change = Transaction(
@@ -224,7 +224,7 @@ def scrape_targets(view: ClusterView, record: UserCertificate) -> tuple[ScrapeTa
     for node, endpoint in metrics_endpoints(view).items():
         host = next(iter(view.nodes[node].record.addresses.values()), "")
         address = f"{f'[{host}]' if ':' in host else host}:{endpoint.port}"
-        if record.endpoints.get(str(node)) == endpoint.digest:
+        if record.endpoints.get(str(node)) == endpoint_digest(endpoint):
             found.append(ScrapeTarget(address=address, certificate=endpoint.certificate))
     return tuple(found)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import enum
-import hashlib
 from typing import Final, Literal
 
 from quorate.model.base import Value
@@ -41,7 +40,7 @@ class UserCertificate(Value, frozen=True, kw_only=True):
     author: str = ""
     """The name of the user who issued the certificate."""
     endpoints: dict[str, str] = {}
-    """The `digest` of each metrics endpoint that the user got together with this certificate, by node number."""
+    """A digest of each metrics endpoint that the user got together with this certificate, by node number."""
     scraper_ca: int | None = None
     """The generation of the CA that the user trusts when it scrapes metrics.
 
@@ -60,8 +59,3 @@ class MetricsEndpoint(Value, frozen=True, kw_only=True):
     """The TCP port. 0 if the node has none."""
     certificate: str = ""
     """The certificate in PEM format. It is valid only for the node's own addresses and name."""
-
-    @property
-    def digest(self) -> str:
-        """A short hash, which changes if a client needs new files to scrape this node."""
-        return hashlib.sha256(f"{self.port} {self.certificate}".encode()).hexdigest()[:16]
