@@ -10,13 +10,13 @@ import os
 import socket
 import time
 from collections.abc import Awaitable, Callable, Collection
+from pathlib import Path
 from typing import Final, Literal, assert_never
 
 from quorate.client.changes import send_change
 from quorate.client.connection import Connection
 from quorate.client.errors import CallFailed
 from quorate.client.upgrade_obstacles import upgrade_obstacles
-from quorate.files.processes import read_process
 from quorate.model.base import LocalValue, replace
 from quorate.model.cluster.rolling_update import UpdateProgress
 from quorate.model.problems import Problem, Refused, error, quote_name
@@ -346,7 +346,7 @@ def _may_be_running(progress: UpdateProgress) -> bool:
         return False
     if progress.client_host != socket.gethostname():
         return progress.step == "install"
-    return progress.client_pid != os.getpid() and read_process(progress.client_pid) is not None
+    return progress.client_pid != os.getpid() and Path(f"/proc/{progress.client_pid}").exists()
 
 
 def _cause(problem: Problem) -> str:
