@@ -6,15 +6,18 @@ import os
 import pwd
 import socket
 import subprocess
+from collections import defaultdict
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
 from real_nodes.under_watch import until
 
 from quorate.model.base import decode, encode, replace
+from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.readiness import Finding, ReadinessBatch, ReadinessRequest, ResourceReadiness
-from quorate.resource_host.readiness.units import Unit
+from quorate.resource_host.readiness.units import Unit, check_requirements
 from quorate.resources import BUILT_IN_TYPES, find_type
 from quorate.runtime.command_lines import python_module_argv
 from quorate.sdk.resource_type import ResourceType
@@ -209,3 +212,32 @@ def test_document_roots_and_certificates_that_a_configuration_names_are_compared
 def test_test_runs_with_a_uid_that_has_no_account() -> None:
     (found,) = check(replace(shell("test $(id -u) = 54321"), properties={**PROGRAM.properties, "user": "54321"}))
     assert found.findings == ()
+
+
+def unit_with(**settings: str) -> Unit:
+    return Unit(defaultdict(str, settings))
+
+
+def failed_checks(checks: Iterable[NodeCheck]) -> list[str]:
+    return [one.words for one in checks if not one.passed]
+
+
+def test_unit_needs_its_program_group_directory_and_environment_file(tmp_path: Path) -> None:
+    settings = {
+        "ExecStart": "{ path=/opt/missing ; argv[]=/opt/missing ; ignore_errors=no ; }",
+        "Group": "no-such-group",
+        "WorkingDirectory": f"{tmp_path}/work",
+        "EnvironmentFiles": f"{tmp_path}/needed (ignore_errors=no)\n{tmp_path}/optional (ignore_errors=yes)",
+    }
+    program, *others = failed_checks(unit_with(**settings).checks())
+    assert "/opt/missing" in program
+    assert others == ["the group no-such-group exists", f"{tmp_path}/needed exists", f"{tmp_path}/work exists"]
+    assert not failed_checks(unit_with(**settings, RootDirectory="/srv/root").checks()), "its files are elsewhere"
+
+
+async def test_unit_needs_the_paths_of_the_conditions_that_no_drop_in_resets(tmp_path: Path) -> None:
+    (tmp_path / "unit").write_text("ConditionPathExists=/missing/reset\n")
+    lines = ("ConditionPathExists=", "AssertPathIsDirectory=/missing/data", "ConditionPathExists=!/missing/negated")
+    (tmp_path / "drop-in").write_text("\n".join(lines))
+    unit = unit_with(FragmentPath=f"{tmp_path}/unit", DropInPaths=f"{tmp_path}/drop-in", Requires="network.target")
+    assert failed_checks(await check_requirements(unit)) == ["/missing/data exists"]

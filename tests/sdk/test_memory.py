@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.sdk.facilities import HoldRefused, Program
+from quorate.sdk.facilities import CannotStart, HoldRefused, Program
 from quorate.sdk.memory import MemoryAuthority, MemoryContext, MemoryProcesses, MemoryUnits, World
 
 PROGRAM = Program(arguments=("/srv/run", "start"), user="web")
@@ -64,3 +64,9 @@ async def test_replicated_disk_is_held_only_with_a_lease() -> None:
     await MemoryContext({}, World()).mounts.hold_replicated_disk(0)
     with pytest.raises(HoldRefused):
         await MemoryContext({}, World(grants_holdings=False)).mounts.hold_replicated_disk(0)
+
+
+async def test_call_of_a_program_that_the_world_lacks_cannot_start() -> None:
+    sandbox = await MemoryProcesses(World(missing_programs=frozenset({"/srv/run"}))).open_sandbox(lambda: None)
+    with pytest.raises(CannotStart, match="no such file"):
+        await sandbox.call(PROGRAM, limit_ms=1000)
