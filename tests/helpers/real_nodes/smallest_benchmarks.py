@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import subprocess
-from pathlib import Path
 from typing import Final
 
 from real_nodes.made_labs import lab_directory
@@ -23,15 +22,11 @@ OF_COSTS: Final = tuple(
     if one.name not in (*OF_FAILURES, *OF_SERVICES, *OF_OTHER_CLUSTERS, *ON_VIRTUAL_MACHINES)
 )
 """All others, so that a new benchmark has a test immediately."""
-FIGURES = Path(__file__).parents[3] / "build/benchmark-figures"
-"""What each benchmark has printed. Some take minutes even in their smallest size."""
 
 
 def check_benchmark(name: str) -> None:
     """Fail unless the benchmark runs to its end and reports figures. `bench/all` limits its time."""
     with lab_directory():
         done = subprocess.run((DIRECTORY / "all", "--smallest", name), capture_output=True, text=True, check=False)
-    FIGURES.mkdir(parents=True, exist_ok=True)
-    (FIGURES / name).write_text(done.stdout)
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stdout.startswith(f"{name}: works\n"), done.stdout
