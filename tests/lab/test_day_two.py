@@ -34,6 +34,7 @@ from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import SHARED_MOUNT_POINT as SHARED
 from quorate.lab.power_switch import FENCE_AGENT_NAME
+from quorate.runtime.clock import boot_time_s
 
 pytestmark = [
     pytest.mark.soak,
@@ -128,7 +129,7 @@ def add_node_with_an_interruption(lab: Lab) -> None:
 
 
 def replace_dead_node(lab: Lab) -> None:
-    configuration = run(lab, "quorate config export")
+    configuration, began_s = run(lab, "quorate config export"), boot_time_s()
     replace = of_page("remove-a-node.md", "node replace")
     with writer(lab):
         lab.power_off(3)
@@ -142,7 +143,8 @@ def replace_dead_node(lab: Lab) -> None:
     assert run(lab, "quorate config export") == configuration
     assert "ann (sudo)" in run(lab, "quorate history list")
     assert "n3 is up" in run(lab, replace)
-    assert query(lab, "min_over_time(up[2m])").items() >= {(1, 1.0), (2, 1.0)}
+    window_s = int(boot_time_s() - began_s)  # before it, the nodes have rebooted
+    assert query(lab, f"min_over_time(up[{window_s}s])").items() >= {(1, 1.0), (2, 1.0)}
     give_files_to_prometheus(lab)
     until_scraped(lab, 1, 2, 4, NEW)
 
