@@ -59,10 +59,12 @@ class Meter:
     def __init__(self, node: SimNode) -> None:
         self.spent_s = 0.0
         self._depth = 0
-        assert node.sentinel.loop is not None
+        loop = node.sentinel.loop
+        assert loop is not None
         # The simulator's own work, such as the queue of datagrams, is not counted.
-        for name in ("receive", "tick", "order", "renewal", "progress", "deadline", "take"):
-            setattr(node.sentinel.loop, name, self._timed(getattr(node.sentinel.loop, name)))
+        inputs = (loop.receive, loop.tick, loop.on_order, loop.on_renewal, loop.on_progress)
+        for method in (*inputs, loop.deadline, loop.take_outputs):
+            setattr(loop, method.__name__, self._timed(method))
         node.service.step = self._timed(node.service.step)  # type: ignore[assignment, method-assign]
 
     def _timed(self, work: Callable[..., object]) -> Callable[..., object]:
