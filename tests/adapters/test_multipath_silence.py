@@ -23,7 +23,7 @@ KEY, COUNTER_BITS = 0x100, 4
 class Paths:
     """Four paths to one disk. A command waits until its path is `responsive`."""
 
-    def __init__(self, patience_s: float) -> None:
+    def __init__(self, probe_delay_s: float) -> None:
         target = MemoryTarget()
         self.cables = [Cable(target.path("")) for _ in range(4)]
         self.responsive = [threading.Event() for _ in self.cables]
@@ -31,7 +31,7 @@ class Paths:
             responsive.set()
             cable.before = responsive.wait  # type: ignore[assignment]
         by_name: dict[Hashable, ScsiTransport] = {cable: cable for cable in self.cables}
-        self.disk = OpenDisk(*(WatchedPath(cable, by_name, patience_s) for cable in self.cables))
+        self.disk = OpenDisk(*(WatchedPath(cable, by_name, probe_delay_s) for cable in self.cables))
 
 
 @contextlib.contextmanager
@@ -47,7 +47,7 @@ def silent(paths: Paths, *numbers: int) -> Iterator[None]:
 
 @pytest.mark.parametrize("numbers", [(0,), (3,), (0, 1, 2), (1, 2, 3)])
 def test_owner_renews_its_key_while_other_paths_are_silent(numbers: tuple[int, ...]) -> None:
-    paths = Paths(patience_s=0.05)
+    paths = Paths(probe_delay_s=0.05)
     SharedDisk(OpenDisk(*paths.cables), COUNTER_BITS).take(KEY, 0)
     with silent(paths, *numbers):
         for key in range(KEY, KEY + 3):
@@ -57,7 +57,7 @@ def test_owner_renews_its_key_while_other_paths_are_silent(numbers: tuple[int, .
 
 
 def test_command_gets_its_response_if_the_disk_is_slow_on_all_paths() -> None:
-    paths = Paths(patience_s=0)
+    paths = Paths(probe_delay_s=0)
     with silent(paths, 0, 1, 2, 3):
         other = paths.responsive[1].wait
 

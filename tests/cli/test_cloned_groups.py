@@ -176,7 +176,7 @@ def rolling_restart(line: CommandLine, status: int, failing: tuple[int, ...] = (
 def test_rolling_restart_takes_the_instance_with_the_address_last(proxy: CommandLine) -> None:
     owner = shown(proxy, "proxy-address")["owner"]
     proxy.run("group", "restart", "proxy", "--dry-run")
-    assert "came from node2 and node3" in proxy.printed[-1], "these nodes have no API here"
+    assert "no result from node2 and node3" in proxy.printed[-1], "these nodes have no API here"
     assert not proxy.world.view.intent(proxy.world.group_id("proxy")).fail
     others = [f"restarting proxy@node{node}" for node in (1, 2, 3) if f"node{node}" != owner]
     assert rolling_restart(proxy, 0) == [

@@ -339,8 +339,8 @@ async def has_node_restarted(connection: Connection, name: str, previous: str) -
 def _may_be_running(progress: UpdateProgress) -> bool:
     """Return True if another client may still execute the recorded step.
 
-    A client on another machine cannot be asked. Its step counts only if it runs the administrator's command, because a
-    superseded client stops before its next step, and the other steps can run twice at once.
+    A process on another host cannot be checked, so it is assumed to be running during the step `install`. The other
+    steps are idempotent, and a superseded client stops before its next step.
     """
     if progress.problem:
         return False

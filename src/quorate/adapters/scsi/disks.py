@@ -24,7 +24,7 @@ from quorate.adapters.scsi.silent_paths import WatchedPath
 MULTIPATHD_SOCKET: Final = "\0/org/kernel/linux/storage/multipathd"
 DISABLED_PATHS_DIRECTORY: Final = Path("/run/quorate/disabled-paths")
 
-PATH_PATIENCE_FRACTION: Final = 1 / 3
+PROBE_DELAY_FRACTION: Final = 1 / 3
 """The part of the command timeout after which a multipath path counts as silent, if another path responds."""
 
 _LENGTH: Final = struct.Struct("N")
@@ -137,11 +137,11 @@ class _OpenDisk:
         self._device = SgDevice(Path(disk), timeout_s=timeout_s, exclusive=exclusive)
         self.is_multipath = paths is not None
         devices: dict[Hashable, ScsiTransport] = {path.name: _PathDevice(path, timeout_s) for path in paths or ()}
-        patience_s = timeout_s * PATH_PATIENCE_FRACTION
+        probe_delay_s = timeout_s * PROBE_DELAY_FRACTION
         self.paths: Sequence[DiskPath] = (
             [_OnlyPath(self._device)]
             if paths is None
-            else [_OneOfPaths(path, WatchedPath(path.name, devices, patience_s), timeout_s) for path in paths]
+            else [_OneOfPaths(path, WatchedPath(path.name, devices, probe_delay_s), timeout_s) for path in paths]
         )
 
     def register_future_paths(self, keys: KeyPattern | None) -> None:

@@ -55,7 +55,7 @@ def register_unused_path(path: ScsiTransport, keys: KeyPattern) -> None:
     still_holds = False
     try:
         client.register(key)
-        still_holds = client.reservation().key in keys  # another node may have taken over since the first look
+        still_holds = client.reservation().key in keys  # another node may have taken over since the first read
     finally:
         if not still_holds:
             client.register(0)

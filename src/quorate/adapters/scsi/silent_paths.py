@@ -23,14 +23,14 @@ _unanswered: Final[dict[Hashable, Future[ScsiResponse]]] = {}
 class WatchedPath:
     """Implements `ScsiTransport` for the path `name` among the `paths` of one disk.
 
-    After `patience_s` without a response, a command raises OSError as soon as another path responds. So a disk that is
-    slow on all paths gets the whole timeout. The device may still carry out a command that has raised this error.
+    If a command has no response after `probe_delay_s`, the other paths are probed. If one responds, the command raises
+    OSError, although the device may still execute it. If none does, the command gets its whole timeout.
     """
 
-    def __init__(self, name: Hashable, paths: Mapping[Hashable, ScsiTransport], patience_s: float) -> None:
+    def __init__(self, name: Hashable, paths: Mapping[Hashable, ScsiTransport], probe_delay_s: float) -> None:
         self._name = name
         self._paths = paths
-        self._patience_s = patience_s
+        self._probe_delay_s = probe_delay_s
 
     def send(self, command: bytes, data: bytes) -> ScsiResponse:
         """Send a command with data-out, and return the response."""
@@ -44,7 +44,7 @@ class WatchedPath:
         # One command at a time, so that a late one cannot overtake the next.
         if not _is_silent(self._name):
             call = start_blocking_call(command, "SCSI command")
-            if wait([call], self._patience_s).done or self._ends_before_others_respond(call):
+            if wait([call], self._probe_delay_s).done or self._ends_before_others_respond(call):
                 return call.result()
             _unanswered[self._name] = call
         raise OSError(errno.ETIMEDOUT, f"the path {self._name} does not respond")

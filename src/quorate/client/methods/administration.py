@@ -111,7 +111,7 @@ class Administration(Subject[M]):
         instead. With `no_restart`, only `install` is called. The functions are ordinary ones, also with asyncio.
 
         The cluster records each step. After an interruption, a call with the same `key` and options continues there.
-        If the previous call may still be running, it raises Refused, unless `take_over` says that this one has ended.
+        Raise Refused if the previous call may still be running. Set `take_over` if you know that it has ended.
         If the program runs on a node, give that node's `boot_id` as `own_boot_id`, so that it comes last.
 
         Raise Refused if a step fails or takes more than `timeout_s` seconds, or if groups would be offline.

@@ -74,7 +74,7 @@ PROBLEMS: Final[Messages] = {
         remedy="correct that, and check again: quorate validate --group {group!q}",
     ),
     "readiness_not_renewed": Message(
-        "no new readiness check of {group} came from {nodes}, so the previous result counts",
+        "the readiness check of {group} got no result from {nodes}, so the previous result is used",
         cause="The node is busy, its API does not respond, or it runs Quorate 1.x. A rolling restart still stops at "
         "the first instance that fails.",
         remedy="if you have changed the configuration there, test it by hand, or check again: quorate validate "

@@ -40,7 +40,7 @@ class UserCertificate(Value, frozen=True, kw_only=True):
     author: str = ""
     """The name of the user who issued the certificate."""
     endpoints: dict[str, str] = {}
-    """A digest of each metrics endpoint that the user got together with this certificate, by node number."""
+    """By node number: the digest of the metrics endpoint at the time when this certificate was issued."""
     scraper_ca: int | None = None
     """The generation of the CA that the user trusts when it scrapes metrics.
 
